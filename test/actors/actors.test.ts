@@ -4,6 +4,7 @@ import { OVERDUE_MAX } from '../../src/actors/deadline.ts';
 import { actors, CallRefused, memoryStore } from '../../src/actors/index.ts';
 import { LOADS_MAX } from '../../src/actors/load-queue.ts';
 import { textOf } from '../../src/util/bytes.ts';
+import { LONG } from '../helpers/long.ts';
 import { startActors } from './world.ts';
 
 const COUNTERS = {
@@ -43,7 +44,7 @@ describe.each([
 ])('%s', (_, storeOf) => {
   const start = (hosts, options = COUNTERS) => startActors(hosts, { ...options, store: storeOf() });
 
-  test('any string is a key with a state of its own, which moves with its shard', async () => {
+  test('any string is a key with a state of its own, which moves with its shard', LONG, async () => {
     const { sim, caller, host } = await start(1);
     const keys = ['', '\0', '\t\n', '\ud800', '__proto__', 'é'.repeat(1024)];
     await Promise.all(keys.map((key, i) => caller.get(key).add(i + 1)));
@@ -119,7 +120,7 @@ describe.each([
     expect(signals[0].reason.message).toBe('wait() has not ended within 300 ms');
   });
 
-  test('a drain moves the backlog of a key, whose methods still run one at a time', async () => {
+  test('a drain moves the backlog of a key, whose methods still run one at a time', LONG, async () => {
     let [running, most] = [0, 0];
     const slow = async (state) => {
       most = Math.max(most, ++running);
@@ -141,7 +142,7 @@ describe.each([
     expect([await actor.add(), await actor.remove(), await actor.get()]).toEqual([1, 'k', 0]);
   });
 
-  test('older state is migrated, and newer state is refused and kept', async () => {
+  test('older state is migrated, and newer state is refused and kept', LONG, async () => {
     const { sim, caller, host } = await start(1);
     const actor = caller.get('k');
     const replace = async (old, next, options) => {
@@ -169,7 +170,7 @@ describe('a call that is refused does not run', () => {
     expect(await Promise.resolve(actor).then(({ add }) => add(undefined))).toBe(1);
   });
 
-  test('a stub is printed, inspected and compared without a call', async () => {
+  test('a stub is printed, inspected and compared without a call', LONG, async () => {
     const { sim, caller, opened } = await startActors(1, withMethods({ valueOf: () => 7 }));
     const stub = caller.get('k');
     expect([''.concat(stub), `${stub}`, stub.toString(), inspect(stub)]).toEqual(Array(4).fill('a("k")'));
@@ -272,7 +273,7 @@ describe('without a store', () => {
     expect(world.logs.map(({ code }) => code)).toContain('HEARSAY_SHARD_LOST');
   });
 
-  test('the last host reports the number of its actors, and nothing without any', async () => {
+  test('the last host reports the number of its actors, and nothing without any', LONG, async () => {
     for (const [keys, messages] of [
       [['k'], [expect.stringMatching(/discarded the state of 1 actor in shard \d+: no other host/)]],
       [[], []],
@@ -291,7 +292,7 @@ describe('without a store', () => {
     expect(await addAll(caller, ['idle', 'busy'])).toEqual([1, 2]);
   });
 
-  test('a shard refuses to grow beyond what a handoff can move', async () => {
+  test('a shard refuses to grow beyond what a handoff can move', LONG, async () => {
     const fill = (state) => void Object.assign(state, { text: 'x'.repeat(1_000_000) });
     const { sim, caller, host } = await startActors(1, { ...withMethods({ fill }), count: 1 });
     for (const key of KEYS.slice(0, 16)) await caller.get(key).fill();
@@ -375,7 +376,7 @@ describe('with a store', () => {
     expect((await failure(actor.add())).code).toBe('ERR_STORE_FAILED');
   });
 
-  test('a database that hangs gets a bounded number of operations', async () => {
+  test('a database that hangs gets a bounded number of operations', LONG, async () => {
     const { caller, faults, operations } = await start();
     faults.load = () => new Promise(() => {});
     const callAll = (round) =>
@@ -395,7 +396,7 @@ describe('with a store', () => {
   });
 });
 
-test('with a store, a method that runs when the cut-off owner returns can still call its own shard', async () => {
+test('with a store, a method that runs when the cut-off owner returns can still call its own shard', LONG, async () => {
   const gate = {};
   const methods = {
     ...COUNTERS.methods,

@@ -1,8 +1,8 @@
 // Alarms that come in bursts, fail, and end their hosts.
 import { expect, test } from 'vitest';
 import { memoryStore } from '../../src/actors/index.ts';
-import { LONG } from '../helpers/long.ts';
-import { SWEEP, sweep } from '../helpers/sweep.ts';
+import { LONG, LONG_SWEEP } from '../helpers/long.ts';
+import { sweep } from '../helpers/sweep.ts';
 import { startActors } from './world.ts';
 
 const keysTo = (length, prefix = 'k') => Array.from({ length }, (_, i) => prefix + i);
@@ -96,7 +96,7 @@ test('a handler that ends its process counts as failed, and is retried with back
   expect(attempts).toEqual([1, 2, 3, 4, 5]);
 });
 
-test('a handler of 3 s commits although both sides of a partition reach the database', SWEEP, async () => {
+test('a handler of 3 s commits although both sides of a partition reach the database', LONG_SWEEP, async () => {
   let effects = 0;
   async function alarm() {
     await this.confirmed();
@@ -110,7 +110,7 @@ test('a handler of 3 s commits although both sides of a partition reach the data
   expect([effects <= 4, await caller.get('k').isSet()]).toEqual([true, false]);
 });
 
-test('a rollback to a host that cannot read the state uses up no attempts', async () => {
+test('a rollback to a host that cannot read the state uses up no attempts', LONG, async () => {
   const attempts = [];
   const { sim, host, setAll, logs } = await start(1, { version: 2, alarm: (_, { attempt }) => attempts.push(attempt) });
   await setAll(['k'], 5000);
@@ -126,7 +126,7 @@ test('a rollback to a host that cannot read the state uses up no attempts', asyn
 
 test(
   'retries drift apart, so a burst gets through a service that takes a twentieth of it each second',
-  SWEEP,
+  LONG_SWEEP,
   async () => {
     const count = sweep(200, 2000);
     const taken = new Map();

@@ -1,6 +1,7 @@
 // Nothing leaves a method on state that the store has not confirmed.
 import { expect, test } from 'vitest';
 import { actors, memoryStore } from '../../src/actors/index.ts';
+import { LONG } from '../helpers/long.ts';
 import { startActors } from './world.ts';
 
 const codeOf = (call) => call.catch(({ code }) => code);
@@ -83,7 +84,7 @@ test('a method that hangs on state that was never confirmed holds up no other ca
   expect(await caller.get('other').set(1)).toBe(1);
 });
 
-test('wallets that were emptied during a cut of 4 s do not pay after it', async () => {
+test('wallets that were emptied during a cut of 4 s do not pay after it', LONG, async () => {
   const { sim, caller, opened, paid } = await start(3);
   const keys = Array.from({ length: 60 }, (_, i) => `k${i}`);
   await Promise.all(keys.map((key) => caller.get(key).set(100)));

@@ -37,7 +37,7 @@ test('ready() says what it waits for, in a warning and when it is aborted', asyn
   ]);
 });
 
-test('a wait names the host that does not reply, and the quorum that is missing', async () => {
+test('a wait names the host that does not reply, and the quorum that is missing', LONG, async () => {
   const { sim, opened, logs } = await startActors(3, { ...COUNTERS, quorum: 2 });
   sim.block('h2', 15_000);
   await opened.get('h0').shards.ready();

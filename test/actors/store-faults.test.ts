@@ -65,7 +65,7 @@ describe('no call fails after', () => {
     expect((await addAll(caller)).filter((result) => typeof result === 'string')).toEqual([]);
   });
 
-  test('a process that no host knows has taken all tokens', async () => {
+  test('a process that no host knows has taken all tokens', LONG, async () => {
     const { sim, caller, database } = await start();
     for (let shard = 0; shard < 256; shard++) await database.acquire('a', shard, 256);
     await sim.runAsync(1000);
@@ -73,7 +73,7 @@ describe('no call fails after', () => {
   });
 });
 
-test.each([10, 30, 100])('the sides of a partition take turns at a store that needs %i ms', async (latencyMs) => {
+test.each([10, 30, 100])('the sides of a partition take turns at a store that needs %i ms', LONG, async (latencyMs) => {
   const { sim, caller, opened, faults } = await start();
   for (const name of HOSTS) faults[name] = (run) => sim.runAsync(latencyMs).then(run);
   sim.partition(['h2']);
@@ -115,7 +115,7 @@ describe.each([
     expect((await addAll(caller)).sort()).toEqual([3, 4]);
   });
 
-  test('for all hosts: nothing moves, and all keys work 5 s after its return', async () => {
+  test('for all hosts: nothing moves, and all keys work 5 s after its return', LONG, async () => {
     const { sim, caller, faults } = await start(operations);
     const moves = () => Promise.all(HOSTS.map(async (name) => (await sim.cluster(name).stats()).shards[0].handedOver));
     const before = await moves();
@@ -132,7 +132,7 @@ describe.each([
   });
 });
 
-test('operators see an outage in the metrics and in the status', async () => {
+test('operators see an outage in the metrics and in the status', LONG, async () => {
   const { sim, caller, faults } = await start();
   await sim.runAsync(1000);
   for (const name of HOSTS) faults[name] = refuse;
@@ -162,7 +162,7 @@ test('operators see an outage in the metrics and in the status', async () => {
   expect(shardsText(status)).toMatch(/^a: 256 shards, store fails\n.*h0 cannot use its store: connection refused/s);
 });
 
-test('a new host whose store never works is not ready, gets no shards, and shows the error', async () => {
+test('a new host whose store never works is not ready, gets no shards, and shows the error', LONG, async () => {
   const { sim, caller, host, holdings } = await start();
   const around = () => Promise.reject(new Error('database "shop" does not exist'));
   const stop = new AbortController();
@@ -174,7 +174,7 @@ test('a new host whose store never works is not ready, gets no shards, and shows
   expect(shardsText(await caller.shards.status())).toContain('h3 cannot use its store: database "shop" does not exist');
 });
 
-test('a burst of cold keys on a slow store is served at its full rate, and the rest does not run', async () => {
+test('a burst of cold keys on a slow store is served at its full rate, and the rest does not run', LONG, async () => {
   // Ten connections, and 25 ms for each operation.
   const connections = Array.from({ length: 10 }, () => Promise.resolve());
   let [next, sleep] = [0, async () => {}];

@@ -11,6 +11,7 @@ import type { LogLine } from '../../src/agent/log.ts';
 import { runScript } from '../../src/cluster/seeds/run-script.ts';
 import { bytesOf, textOf } from '../../src/util/bytes.ts';
 import { suiteFolder } from '../helpers/folders.ts';
+import { LONG } from '../helpers/long.ts';
 import { joined } from '../helpers/simulations.ts';
 import { fakeContext } from './fake-context.ts';
 
@@ -62,7 +63,7 @@ describe('the filter of a handler', () => {
 });
 
 describe('a script', () => {
-  test('gets the members that failed on its standard input, and how this member is called', async () => {
+  test('gets the members that failed on its standard input, and how this member is called', LONG, async () => {
     const { sim, ran } = start(`member-failed=cat; echo $SERF_EVENT $SERF_SELF_NAME`);
     sim.crash('n1');
     sim.run(60_000);
@@ -72,7 +73,7 @@ describe('a script', () => {
     });
   });
 
-  test('hears when the cluster forgets a member that is long gone', async () => {
+  test('hears when the cluster forgets a member that is long gone', LONG, async () => {
     const { sim, handlers, ran } = start('member-reap=cut -f1');
     sim.crash('n1');
     sim.run(15_000);

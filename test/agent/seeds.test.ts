@@ -15,6 +15,7 @@ import { resolveSrv } from '../../src/cluster/seeds/srv.ts';
 import { startNode, untilMembers } from '../helpers/clusters.ts';
 import { readText } from '../helpers/files.ts';
 import { suiteFolder } from '../helpers/folders.ts';
+import { LONG } from '../helpers/long.ts';
 import { listening } from '../helpers/servers.ts';
 
 const folder = suiteFolder();
@@ -136,7 +137,7 @@ describe('Kubernetes', () => {
 });
 
 describe('an agent that looks for members', () => {
-  test('joins those that it found, and says once what is wrong with a source', async () => {
+  test('joins those that it found, and says once what is wrong with a source', LONG, async () => {
     const a = await startNode('a');
     const b = await startNode('b');
     const log = new AgentLogbook('error', () => undefined);
@@ -153,7 +154,7 @@ describe('an agent that looks for members', () => {
     ]);
   });
 
-  test('and finds nobody has started all the same, and goes on', async () => {
+  test('and finds nobody has started all the same, and goes on', LONG, async () => {
     const a = await startNode('a');
     const b = await startNode('b');
     let isOpen = false;

@@ -4,6 +4,7 @@ import { serviceMetrics } from '../../src/agent/metrics/services.ts';
 import { ServiceHealth } from '../../src/agent/services/service-health.ts';
 import { checkEventKind, latestEvents } from '../../src/agent/view/events.ts';
 import { metricsToText } from '../../src/metrics/text.ts';
+import { LONG } from '../helpers/long.ts';
 import { joined } from '../helpers/simulations.ts';
 
 async function start() {
@@ -72,35 +73,39 @@ test('a service is forgotten when its failed member is pruned', async () => {
   await until(() => health.all.length === 0);
 });
 
-test('an operator drains the instances of another member, reads its maps, and asks it for a suspicion', async () => {
-  const { sim, cluster, until, register, crash } = await start();
-  const mail = await register('n1');
-  const settled = async (promise) => {
-    let outcome = null;
-    promise.then(
-      (value) => (outcome = { value }),
-      (error) => (outcome = { value: error.code }),
-    );
-    await until(() => outcome !== null);
-    return outcome.value;
-  };
-  expect([await settled(cluster.admin.drain('n1', { service: 'web' })), mail.status]).toEqual([0, 'passing']);
-  expect([await settled(cluster.admin.drain('n1')), mail.status, mail.problem]).toEqual([
-    1,
-    'draining',
-    'drained by an operator',
-  ]);
-  mail.set('warning');
-  expect([await settled(cluster.admin.drain('n1', { undo: true })), mail.status]).toEqual([1, 'warning']);
-  for (const name of ['n2', 'n3']) sim.cluster(name).map('carts');
-  expect(await settled(cluster.admin.mapNames(['n1', 'n2']))).toEqual(['carts', 'hearsay.services']);
-  await crash('n1');
-  expect(await settled(cluster.admin.drain('n1'))).toBe('ERR_TIMEOUT');
-  const [{ steps }] = await settled(cluster.admin.suspicions());
-  const report = await settled(cluster.admin.suspicionAt(steps.at(-1).by, 'n1'));
-  expect([report.outcome, report.longestMs > 0]).toEqual(['failed', true]);
-  expect(await settled(cluster.admin.suspicionAt('n2', 'n3'))).toBeUndefined();
-});
+test(
+  'an operator drains the instances of another member, reads its maps, and asks it for a suspicion',
+  LONG,
+  async () => {
+    const { sim, cluster, until, register, crash } = await start();
+    const mail = await register('n1');
+    const settled = async (promise) => {
+      let outcome = null;
+      promise.then(
+        (value) => (outcome = { value }),
+        (error) => (outcome = { value: error.code }),
+      );
+      await until(() => outcome !== null);
+      return outcome.value;
+    };
+    expect([await settled(cluster.admin.drain('n1', { service: 'web' })), mail.status]).toEqual([0, 'passing']);
+    expect([await settled(cluster.admin.drain('n1')), mail.status, mail.problem]).toEqual([
+      1,
+      'draining',
+      'drained by an operator',
+    ]);
+    mail.set('warning');
+    expect([await settled(cluster.admin.drain('n1', { undo: true })), mail.status]).toEqual([1, 'warning']);
+    for (const name of ['n2', 'n3']) sim.cluster(name).map('carts');
+    expect(await settled(cluster.admin.mapNames(['n1', 'n2']))).toEqual(['carts', 'hearsay.services']);
+    await crash('n1');
+    expect(await settled(cluster.admin.drain('n1'))).toBe('ERR_TIMEOUT');
+    const [{ steps }] = await settled(cluster.admin.suspicions());
+    const report = await settled(cluster.admin.suspicionAt(steps.at(-1).by, 'n1'));
+    expect([report.outcome, report.longestMs > 0]).toEqual(['failed', true]);
+    expect(await settled(cluster.admin.suspicionAt('n2', 'n3'))).toBeUndefined();
+  },
+);
 
 test('any number of messages pushes no other event out', () => {
   const events = [{ kind: 'critical' }, ...Array.from({ length: 5000 }, (_, i) => ({ kind: 'message', i }))];

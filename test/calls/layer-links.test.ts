@@ -7,6 +7,7 @@ import { REJECT } from '../../src/wire/constants.ts';
 import { LAYER_FRAME_BYTES_MAX, openLayerFrame, packLayerFrame } from '../../src/wire/layer-frame.ts';
 import { lzwBound, lzwCompress } from '../../src/wire/lzw.ts';
 import { LARGE_BYTES } from '../../src/wire/stream-job.ts';
+import { LONG } from '../helpers/long.ts';
 import { noise, together } from '../layers/broadcasts.ts';
 
 const opened = (sim: Simulation): number => sim.up.reduce((sum, { traffic }) => sum + traffic.streamsOpened, 0);
@@ -27,15 +28,19 @@ function pair() {
   return { sim, got, send: (bytes: number) => sim.cluster('n0').callLayer('mail', 'send', new Uint8Array(bytes)) };
 }
 
-test('a steady stream of long broadcasts to 40 members opens no connections, although programs block', async () => {
-  const sim = together(40, { tuning: { pushPullIntervalMs: 0 } });
-  const send = async () => (await sim.cluster('n0').broadcast(noise(2000))).delivered;
-  expect([await send(), await send()]).toEqual([39, 39]);
-  for (const { name } of sim.up.slice(1)) sim.block(name, 60_000);
-  const before = opened(sim);
-  for (let i = 0; i < 20; i++) expect(await send()).toBe(39);
-  expect(opened(sim)).toBe(before);
-});
+test(
+  'a steady stream of long broadcasts to 40 members opens no connections, although programs block',
+  LONG,
+  async () => {
+    const sim = together(40, { tuning: { pushPullIntervalMs: 0 } });
+    const send = async () => (await sim.cluster('n0').broadcast(noise(2000))).delivered;
+    expect([await send(), await send()]).toEqual([39, 39]);
+    for (const { name } of sim.up.slice(1)) sim.block(name, 60_000);
+    const before = opened(sim);
+    for (let i = 0; i < 20; i++) expect(await send()).toBe(39);
+    expect(opened(sim)).toBe(before);
+  },
+);
 
 test('a lone message opens no link, and an idle link is closed', async () => {
   const { sim, send } = pair();

@@ -15,6 +15,7 @@ import { REJECT } from '../../src/wire/constants.ts';
 import { systemNonces } from '../../src/wire/crypto.ts';
 import { Keyring } from '../../src/wire/keyring.ts';
 import { encodeHello, LINK, type LinkKeys, parseHello, RecordReader, RecordWriter } from '../../src/wire/link.ts';
+import { LONG } from '../helpers/long.ts';
 
 /** FUZZ_ROUNDS=1000000 is a long run. */
 const ROUNDS = Number(process.env['FUZZ_ROUNDS'] ?? 2000);
@@ -89,7 +90,7 @@ describe('records', () => {
     expect(read(new RecordReader(keysOf(), OURS, THEIRS), head).code).toBe(REJECT.oversized);
   });
 
-  test('from a mutated encrypted stream only an unchanged beginning is delivered', () => {
+  test('from a mutated encrypted stream only an unchanged beginning is delivered', LONG, () => {
     const prng = new Prng(1);
     const keys = keysOf(KEY);
     let refused = 0;
@@ -144,7 +145,7 @@ test('a call carries any string as its key', () => {
     });
 });
 
-test('no mutation of an unencrypted link makes a parser throw, or return more than it was given', () => {
+test('no mutation of an unencrypted link makes a parser throw, or return more than it was given', LONG, () => {
   const prng = new Prng(3);
   const keys = keysOf();
   const name = encodeName('w');

@@ -1,3 +1,4 @@
+// @module-tag long
 // `hearsay members` with an agent that claims ten thousand members.
 import { execFile } from 'node:child_process';
 import { mkdirSync } from 'node:fs';

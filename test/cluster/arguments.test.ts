@@ -1,6 +1,7 @@
 import type { Cluster } from 'hearsay';
 import { describe, expect, it } from 'vitest';
 import { startNode, startNodes } from '../helpers/clusters.ts';
+import { LONG } from '../helpers/long.ts';
 
 const HEX = 'a1'.repeat(16);
 
@@ -135,7 +136,7 @@ it('removing a key that does not exist is no error', async () => {
   expect(await a.keys.list()).toHaveLength(1);
 });
 
-it('a broadcast has at most 16 MiB', async () => {
+it('a broadcast has at most 16 MiB', LONG, async () => {
   const a = await startNode('a', { thread: 'inline' });
   await a.broadcast(new Uint8Array(16 * 1024 * 1024));
   await expect(a.broadcast(new Uint8Array(16 * 1024 * 1024 + 1))).rejects.toMatchObject({

@@ -1,3 +1,4 @@
+// @module-tag long
 import { createSocket } from 'node:dgram';
 import { expect, it } from 'vitest';
 import { nativeUdp } from '../../src/transport/native.ts';

@@ -8,7 +8,7 @@ import { LONG } from '../helpers/long.ts';
 import { freeAddress } from '../helpers/servers.ts';
 
 describe.each(['worker', 'inline'] as const)('a cluster with its engine on thread %s', (thread) => {
-  it('a node joins through a seed, and both sides see each other with metadata', async () => {
+  it('a node joins through a seed, and both sides see each other with metadata', LONG, async () => {
     const a = await startNode('a', { thread, meta: 'role=a' });
     const joined = nextEvent(a, 'join', (member) => member.name === 'b');
     const b = await startNode('b', { thread, meta: 'role=b', seeds: [a.self.address] });
@@ -32,7 +32,7 @@ describe.each(['worker', 'inline'] as const)('a cluster with its engine on threa
     expect((await Promise.all(joins)).map((member) => member.status)).toEqual(['alive', 'alive']);
   });
 
-  it('a metadata change is shown as an update', async () => {
+  it('a metadata change is shown as an update', LONG, async () => {
     const [a, b] = await startNodes(['a', 'b'], { thread });
     const updated = nextEvent(a, 'update');
     expect(await b.setMeta('v2')).toBe(true);
@@ -41,7 +41,7 @@ describe.each(['worker', 'inline'] as const)('a cluster with its engine on threa
     expect(textOf(b.self.meta)).toBe('v2');
   });
 
-  it('the tags of each member are shown, and new ones after setTags()', async () => {
+  it('the tags of each member are shown, and new ones after setTags()', LONG, async () => {
     const a = await startNode('a', { thread, tags: { role: 'web', zone: 'b' } });
     const b = await startNode('b', { thread, seeds: [a.self.address] });
     await untilMembers(b, (members) => members.length === 2);
@@ -96,7 +96,7 @@ describe.each(['worker', 'inline'] as const)('a cluster with its engine on threa
     expect([...counts.keys()].filter((key) => key.startsWith('a '))).toEqual([]);
   });
 
-  it('a member that leaves is shown as left and not as failed', async () => {
+  it('a member that leaves is shown as left and not as failed', LONG, async () => {
     const [a, b] = await startNodes(['a', 'b'], { thread });
     const failures: string[] = [];
     a.on('dead', (member) => failures.push(member.name));
@@ -108,7 +108,7 @@ describe.each(['worker', 'inline'] as const)('a cluster with its engine on threa
     expect(a.member('b')?.status).toBe('left');
   });
 
-  it('a node that stops without leaving is declared dead', async () => {
+  it('a node that stops without leaving is declared dead', LONG, async () => {
     const tuning = { probeIntervalMs: 100, probeTimeoutMs: 40, suspicionMult: 2 };
     const nodes = await startNodes(['a', 'b', 'c'], { thread, tuning });
     const deaths = nodes.slice(0, 2).map((node) => nextEvent(node, 'dead'));
@@ -116,14 +116,14 @@ describe.each(['worker', 'inline'] as const)('a cluster with its engine on threa
     for (const dead of await Promise.all(deaths)) expect(dead).toMatchObject({ name: 'c', status: 'dead' });
   });
 
-  it('ping() measures the round trip and refuses unknown names', async () => {
+  it('ping() measures the round trip and refuses unknown names', LONG, async () => {
     const [a] = await startNodes(['a', 'b'], { thread });
     expect(await a.ping('b')).toBeGreaterThan(0);
     await expect(a.ping('nobody')).rejects.toMatchObject({ code: 'ERR_MEMBER_UNKNOWN' });
     await expect(a.send('nobody', 'x')).rejects.toMatchObject({ code: 'ERR_MEMBER_UNKNOWN' });
   });
 
-  it('for await gets events until the cluster stops', async () => {
+  it('for await gets events until the cluster stops', LONG, async () => {
     const a = await startNode('a', { thread });
     const names: string[] = [];
     const reading = (async () => {
@@ -171,7 +171,7 @@ describe('starting', () => {
       expect((problem as Error).message).toContain(field);
   });
 
-  it('start() rejects with ERR_BIND_FAILED when the port is taken', async () => {
+  it('start() rejects with ERR_BIND_FAILED when the port is taken', LONG, async () => {
     const a = await startNode('a');
     await expect(startNode('b', { bind: a.self.address })).rejects.toMatchObject({ code: 'ERR_BIND_FAILED' });
   });
@@ -189,7 +189,7 @@ describe('starting', () => {
     await expect(Cluster.start({ aliveFilter: () => true })).rejects.toThrow(/aliveFilter.*thread: 'inline'/);
   });
 
-  it('a node whose seeds do not answer starts alone and joins later by itself', async () => {
+  it('a node whose seeds do not answer starts alone and joins later by itself', LONG, async () => {
     const address = await freeAddress();
     const a = await startNode('a', { seeds: [address], rejoinIntervalMs: 500 });
     expect(a.members().map((member) => member.name)).toEqual(['a']);
@@ -198,7 +198,7 @@ describe('starting', () => {
     await untilMembers(late, (members) => members.length === 2);
   });
 
-  it('a node ignores its own address among the seeds', async () => {
+  it('a node ignores its own address among the seeds', LONG, async () => {
     const address = await freeAddress();
     const a = await startNode('a', { bind: address, seeds: [address], requireJoin: true });
     expect(a.members()).toHaveLength(1);
@@ -213,7 +213,7 @@ describe('starting', () => {
 });
 
 describe('observing', () => {
-  it('events are published on diagnostics channels', async () => {
+  it('events are published on diagnostics channels', LONG, async () => {
     const seen: unknown[] = [];
     const note = (message: unknown): void => void seen.push(message);
     subscribe('hearsay:event', note);
@@ -241,7 +241,7 @@ describe('observing', () => {
     await events.return();
   });
 
-  it('two clusters that ran apart become one when a member of one joins the other', async () => {
+  it('two clusters that ran apart become one when a member of one joins the other', LONG, async () => {
     const a = await startNode('a');
     const b = await startNode('b');
     await a.join([b.self.address]);
@@ -249,7 +249,7 @@ describe('observing', () => {
     expect((await b.stats()).members.alive).toBe(2);
   });
 
-  it('a cluster leaves when it is disposed of', async () => {
+  it('a cluster leaves when it is disposed of', LONG, async () => {
     const a = await startNode('a');
     const left = nextEvent(a, 'leave');
     {

@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest';
 import { nextEvent, startNode, startNodes, untilMembers } from '../helpers/clusters.ts';
+import { LONG } from '../helpers/long.ts';
 
 // Guarantee member-3
 it('a service that crashed and restarted at another port is a member for all when start() resolves', async () => {
@@ -12,7 +13,7 @@ it('a service that crashed and restarted at another port is a member for all whe
   expect(returned.members().map(({ name }) => name)).toHaveLength(3);
 });
 
-it('a second process with the name of a living member is refused, and the member stays', async () => {
+it('a second process with the name of a living member is refused, and the member stays', LONG, async () => {
   const [a, b] = await startNodes(['a', 'b'], { profile: 'fast' });
   const address = b?.self.address;
   await expect(
@@ -21,14 +22,14 @@ it('a second process with the name of a living member is refused, and the member
   expect(a?.member('b')).toMatchObject({ address, status: 'alive' });
 });
 
-it('a process whose name is taken gets a conflict event with the address of the other one', async () => {
+it('a process whose name is taken gets a conflict event with the address of the other one', LONG, async () => {
   const [a, b] = await startNodes(['a', 'b'], { profile: 'fast' });
   const second = await startNode('b', { profile: 'fast', seeds: [a?.self.address ?? ''] });
   const { other } = await nextEvent(second, 'conflict');
   expect(other).toBe(b?.self.address);
 });
 
-it('start() with requireJoin rejects when a seed answers but does not accept the node as a member', async () => {
+it('start() with requireJoin rejects when a seed answers but does not accept the node as a member', LONG, async () => {
   const seed = await startNode('seed', { thread: 'inline', aliveFilter: () => false });
   await expect(startNode('b', { seeds: [seed.self.address], requireJoin: true })).rejects.toMatchObject({
     code: 'ERR_JOIN_FAILED',

@@ -6,7 +6,8 @@ import { Cluster, type LayerKind } from '../../src/index.ts';
 import { Simulation } from '../../src/sim/index.ts';
 import { TIMEOUT_MS } from '../helpers/clusters.ts';
 import { readText } from '../helpers/files.ts';
-import { SWEEP, sweep } from '../helpers/sweep.ts';
+import { LONG, LONG_SWEEP } from '../helpers/long.ts';
+import { sweep } from '../helpers/sweep.ts';
 
 const EXAMPLE = new URL('../../examples/layer/least-busy.js', import.meta.url);
 const inline = (code: string): LayerModule => ({
@@ -23,7 +24,7 @@ describe('the example of docs/layers.md', () => {
     expect(text.split('\n').length).toBeLessThan(60);
   });
 
-  it('the example layer tells all simulated members who is least busy, also after a crash', SWEEP, async () => {
+  it('the example layer tells all simulated members who is least busy, also after a crash', LONG_SWEEP, async () => {
     const { default: kind } = (await import(EXAMPLE.href)) as { readonly default: LayerKind<never> };
     const sim = new Simulation({ seed: 1, layers: [{ kind }] });
     const clusters = sim.addNodes(sweep(25, 100)).map(({ name }) => sim.cluster(name));
@@ -43,7 +44,7 @@ describe('the example of docs/layers.md', () => {
     expect(await told()).toEqual(new Set([next]));
   });
 
-  it('the example layer runs on sockets, in the threads of three nodes', async () => {
+  it('the example layer runs on sockets, in the threads of three nodes', LONG, async () => {
     const layers = [{ module: EXAMPLE }];
     await using a = await Cluster.start({ name: 'a', bind: '127.0.0.1:0', layers });
     await using b = await Cluster.start({ name: 'b', bind: '127.0.0.1:0', seeds: [a.self.address], layers });

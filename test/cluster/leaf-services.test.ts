@@ -4,6 +4,7 @@ import { ALL_LEAVES_SERVICES_MAX, LEAF_SERVICES_MAX, LeafServices } from '../../
 import type { Registry } from '../../src/registry/registry.ts';
 import type { ServiceStatus } from '../../src/registry/types.ts';
 import { Simulation } from '../../src/sim/index.ts';
+import { LONG } from '../helpers/long.ts';
 
 let registry: Registry;
 let services: LeafServices;
@@ -33,7 +34,7 @@ test('a leaf may offer some services, and all are withdrawn when it has gone', a
   await expect.poll(() => registry.own).toHaveLength(0);
 });
 
-test('leaves do not take the room that the program of the core member needs', async () => {
+test('leaves do not take the room that the program of the core member needs', LONG, async () => {
   const offers: Promise<void>[] = [];
   for (let session = 1; session <= 100; session++)
     for (let port = 1; port <= 10; port++) offers.push(offer(session, port, `phone-${session}`));

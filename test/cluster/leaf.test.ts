@@ -17,7 +17,7 @@ async function leaf(near: Cluster | undefined, options: Partial<LeafOptions> = {
 }
 
 describe('a leaf on sockets', () => {
-  it('gets broadcasts and sends them, also with keys and a label', async () => {
+  it('gets broadcasts and sends them, also with keys and a label', LONG, async () => {
     const secret = { keys: [new Uint8Array(32).fill(7)], label: 'blue' };
     const [a] = await startNodes(['a'], secret);
     const phone = await leaf(a, secret);
@@ -84,7 +84,7 @@ describe('a leaf on sockets', () => {
     expect(silent).toEqual([]);
   });
 
-  it('reads maps and services also when the program of its core member has not opened them', async () => {
+  it('reads maps and services also when the program of its core member has not opened them', LONG, async () => {
     const [a, b] = await startNodes(['a', 'b']);
     a.map('settings').set('colour', 'red');
     await a.registry().register({ name: 'web', port: 8080 });
@@ -134,7 +134,7 @@ describe('a leaf on sockets', () => {
     await seen(third, (statuses) => statuses.length === 0);
   });
 
-  it('is found by its name, by members and by other leaves', async () => {
+  it('is found by its name, by members and by other leaves', LONG, async () => {
     const [a, b] = await startNodes(['a', 'b']);
     const phone = await leaf(a, { name: 'phone' });
     const other = await leaf(b, { name: 'other' });
@@ -160,7 +160,7 @@ describe('a leaf on sockets', () => {
     await expect(offer).rejects.toMatchObject({ code: 'ERR_CLUSTER_STOPPED' });
   });
 
-  it('the example of a phone does what it says', async () => {
+  it('the example of a phone does what it says', LONG, async () => {
     const [a] = await startNodes(['a']);
     a.map('settings').set('colour', 'green');
     await a.registry().register({ name: 'web', port: 8080 });

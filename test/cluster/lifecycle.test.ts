@@ -2,10 +2,11 @@ import { once } from 'node:events';
 import { Cluster } from 'hearsay';
 import { describe, expect, it, vi } from 'vitest';
 import { nextEvent, startNode, startNodes } from '../helpers/clusters.ts';
+import { LONG } from '../helpers/long.ts';
 import { freeAddress, silentSeed } from '../helpers/servers.ts';
 
 describe.each(['worker', 'inline'] as const)('the life of a cluster on thread %s', (thread) => {
-  it('a start that is aborted while it waits for a seed ends at once and closes its sockets', async () => {
+  it('a start that is aborted while it waits for a seed ends at once and closes its sockets', LONG, async () => {
     const seed = await silentSeed();
     const address = await freeAddress();
     const controller = new AbortController();
@@ -24,7 +25,7 @@ describe.each(['worker', 'inline'] as const)('the life of a cluster on thread %s
     await startNode('b', { thread, bind: address });
   });
 
-  it('a send with a topic that is followed at once by stop() settles', async () => {
+  it('a send with a topic that is followed at once by stop() settles', LONG, async () => {
     const [a, b] = await startNodes(['a', 'b'], { thread });
     const sent = a.send(b.name, 'x', { topic: 't' }).catch((error) => error.code);
     await a.stop();
@@ -40,7 +41,7 @@ describe.each(['worker', 'inline'] as const)('the life of a cluster on thread %s
     await expect(started).rejects.toMatchObject({ code: 'ERR_ABORTED' });
   });
 
-  it('leave() called several times leaves once, and the others hear of it', async () => {
+  it('leave() called several times leaves once, and the others hear of it', LONG, async () => {
     const [a, b] = await startNodes(['a', 'b'], { thread });
     const left = nextEvent(a, 'leave');
     await Promise.all([b.leave(), b.leave()]);
@@ -49,7 +50,7 @@ describe.each(['worker', 'inline'] as const)('the life of a cluster on thread %s
     await b.leave();
   });
 
-  it('counters can be read while a node leaves and after it has stopped', async () => {
+  it('counters can be read while a node leaves and after it has stopped', LONG, async () => {
     const [, b] = await startNodes(['a', 'b'], { thread });
     let hasLeft = false;
     const leaving = b.leave().then(() => {

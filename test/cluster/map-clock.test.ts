@@ -32,7 +32,7 @@ async function startHost(): Promise<{ readonly address: string; readonly map: Cl
   return { address: cluster.self.address, map };
 }
 
-it('a replicated map works as before after its machine has slept for an hour', async () => {
+it('a replicated map works as before after its machine has slept for an hour', LONG, async () => {
   const { address, map } = await startHost();
   expect(await runClocked('slept', address, { sleptMs: 3_600_000 })).toBe('good morning');
   expect(map.has('slept')).toBe(true);

@@ -70,7 +70,7 @@ describe.each(['worker', 'inline'] as const)('a map of a cluster on thread %s', 
 });
 
 describe('a map', () => {
-  it('a map reports changes as events and as an iterator that ends with the cluster', async () => {
+  it('a map reports changes as events and as an iterator that ends with the cluster', LONG, async () => {
     const [a, b] = await startNodes(['a', 'b']);
     const [ours, theirs] = [a?.map('m') as ClusterMap, b?.map('m') as ClusterMap];
     const heard: MapChange[] = [];
@@ -92,7 +92,7 @@ describe('a map', () => {
     expect(text(theirs.get('y/1'))).toBe('other');
   });
 
-  it('a program can wait until a map was compared with others, and the wait ends on close or abort', async () => {
+  it('a program can wait until a map was compared with others, and the wait ends on close or abort', LONG, async () => {
     const early = await startNode('early');
     const ours = early.map('m');
     await expect(ours.synced()).resolves.toBe(0);
@@ -114,7 +114,7 @@ describe('a map', () => {
     expect(() => node.map('m')).toThrow(expect.objectContaining({ code: 'ERR_MAP_UNAVAILABLE' }));
   });
 
-  it('a map is saved to disk and restored, and a damaged or missing file causes an error', async () => {
+  it('a map is saved to disk and restored, and a damaged or missing file causes an error', LONG, async () => {
     const file = join(directory, 'one');
     const map = (await startNode('a')).map('m');
     map.set('k', 'v');

@@ -4,9 +4,10 @@ import { resolveOptions } from '../../src/cluster/input/resolve-options.ts';
 import { OperatorWarnings } from '../../src/cluster/runtime/operator-warnings.ts';
 import { parseAddress } from '../../src/util/parse-address.ts';
 import { nextEvent, startNode, startNodes } from '../helpers/clusters.ts';
+import { LONG } from '../helpers/long.ts';
 import { recorder } from '../helpers/recorder.ts';
 
-it('a second node with a taken name is refused, and the first node logs that once', async () => {
+it('a second node with a taken name is refused, and the first node logs that once', LONG, async () => {
   const { logger, until } = recorder();
   const conflicts: Conflict[] = [];
   const a = await startNode('same', { logger });
@@ -20,7 +21,7 @@ it('a second node with a taken name is refused, and the first node logs that onc
   expect(conflicts).toHaveLength(1);
 });
 
-it('packets that cannot be decrypted cause a warning at the node that gets them', async () => {
+it('packets that cannot be decrypted cause a warning at the node that gets them', LONG, async () => {
   const { logger, until } = recorder();
   const a = await startNode('a', { logger, keys: ['AAECAwQFBgcICQoLDA0ODw=='] });
   const wrong = { keys: ['EBESExQVFhcYGRobHB0eHw=='], seeds: [a.self.address], requireJoin: true };
@@ -31,7 +32,7 @@ it('packets that cannot be decrypted cause a warning at the node that gets them'
   });
 });
 
-it('a node without encryption refuses a first key, because the key would cut it off', async () => {
+it('a node without encryption refuses a first key, because the key would cut it off', LONG, async () => {
   const [a, b] = await startNodes(['a', 'b']);
   await expect(a.keys.add('AAECAwQFBgcICQoLDA0ODw==')).rejects.toMatchObject({ code: 'ERR_ENCRYPTION_OFF' });
   expect(await a.keys.list()).toEqual([]);

@@ -5,6 +5,7 @@ import { resolveOptions } from '../../src/cluster/input/resolve-options.ts';
 import { leafSettings } from '../../src/cluster/leaf/options.ts';
 import { resolveMapOptions } from '../../src/state/map-options.ts';
 import { startNode } from '../helpers/clusters.ts';
+import { LONG } from '../helpers/long.ts';
 
 const KEYS = [Buffer.alloc(32, 0xfb), Buffer.alloc(16, 1)];
 const KEYS_TEXT = `${KEYS[0].toString('base64url')}, ${KEYS[1].toString('base64')}\n`;
@@ -69,7 +70,7 @@ test.each([
   await expect(Cluster.start(options)).rejects.toThrow(message);
 });
 
-test('methods take text too', async () => {
+test('methods take text too', LONG, async () => {
   const node = await startNode('a', { profile: 'fast' });
   const check = { run() {}, everyMs: '1s' };
   await node.registry().register({ name: 'web', port: '8080', weight: '3', tags: 'v2,blue', check });
@@ -84,7 +85,7 @@ test('methods take text too', async () => {
   expect(await warned()).toEqual([]);
 });
 
-test('each method that runs without an unknown option warns of it, once', async () => {
+test('each method that runs without an unknown option warns of it, once', LONG, async () => {
   const node = await startNode('a', { profile: 'fast' });
   const odd = { odd: 1 };
   const registry = node.registry({ ...odd, massLoss: odd });
@@ -134,7 +135,7 @@ test.each([runTrial, runChaosTrial, runMapTrial, runZoneTrial])('so does a trial
   expect(await warned()).toEqual([expect.stringContaining('ignores bakend: unknown option, did you mean "backend"?')]);
 });
 
-test('the warning suggests the option, and covers a value in place of the options', async () => {
+test('the warning suggests the option, and covers a value in place of the options', LONG, async () => {
   const node = await startNode('a');
   expect(node.owners('k', { tags: { role: 'db' }, service: undefined })).toHaveLength(1);
   node.map('m').set('k', 'v', 5000);

@@ -2,6 +2,7 @@ import { Cluster, type ClusterOptions, HearsayError } from 'hearsay';
 import { describe, expect, it } from 'vitest';
 import { freePort } from '../../scripts/programs.mjs';
 import { startNode } from '../helpers/clusters.ts';
+import { LONG } from '../helpers/long.ts';
 
 const KEY = new Uint8Array(32).fill(7);
 const HEX = 'a1'.repeat(32);
@@ -250,7 +251,7 @@ describe('options that are refused', () => {
 });
 
 describe('options that are accepted', () => {
-  it('a port alone binds to all addresses, as in Go', async () => {
+  it('a port alone binds to all addresses, as in Go', LONG, async () => {
     const port = await freePort();
     const a = await startNode('a', { bind: `:${port}`, advertise: '127.0.0.1' });
     expect(a.self.address).toBe(`127.0.0.1:${port}`);

@@ -27,7 +27,7 @@ it.runIf(HAS_LOOPBACK_RANGE).each([
   }
 });
 
-it('start() returns when one seed has answered, while another one is still silent', async () => {
+it('start() returns when one seed has answered, while another one is still silent', LONG, async () => {
   const silent = await silentSeed();
   const a = await startNode('a');
   const seeds = [silent.address, a.self.address];

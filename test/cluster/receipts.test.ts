@@ -1,6 +1,7 @@
 import { expect, it } from 'vitest';
 import { RECEIPTS_BYTES, Receipts } from '../../src/cluster/bridge/receipts.ts';
 import { EventOutbox } from '../../src/cluster/runtime/event-outbox.ts';
+import { LONG } from '../helpers/long.ts';
 
 /** An outbox wired as on the engine's thread, and a program that takes a batch when it is told to. */
 function threads() {
@@ -32,7 +33,7 @@ it('a program that keeps up never wakes the engine', () => {
   expect(seen).toEqual({ payloads: [0, 1, 2, 3, 4, 5, 6, 7, 8, 9], wakeUps: 0 });
 });
 
-it('events that wait for a slow program arrive without further traffic, in any interleaving', () => {
+it('events that wait for a slow program arrive without further traffic, in any interleaving', LONG, () => {
   for (let pattern = 0; pattern < 1024; pattern++) {
     const { posted, seen, send, take } = threads();
     let sent = 0;

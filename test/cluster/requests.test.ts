@@ -1,3 +1,4 @@
+// @module-tag long
 // ask() and keys.rotate() on real sockets, with the engine in its own thread.
 import { expect, it } from 'vitest';
 import { startNodes } from '../helpers/clusters.ts';

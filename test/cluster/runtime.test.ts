@@ -14,6 +14,7 @@ import { HearsayError } from '../../src/util/errors.ts';
 import { parseAddress } from '../../src/util/parse-address.ts';
 import { PacketEnvelope } from '../../src/wire/packet.ts';
 import { FakeTransport } from '../helpers/fake-transport.ts';
+import { LONG } from '../helpers/long.ts';
 import { aliveBytes } from '../helpers/messages.ts';
 import { envelopeOptions } from '../wire/envelope-options.ts';
 
@@ -83,7 +84,7 @@ describe('the host of an engine', () => {
     expect(heard).toEqual(['join', 'suspect', 'dead']);
   });
 
-  it('a limited number of messages waits for a program that does not take them', async () => {
+  it('a limited number of messages waits for a program that does not take them', LONG, async () => {
     const { made, transport } = host({ tuning: { gossipIntervalMs: 0 } });
     await made.start(false);
     const message = Uint8Array.of(8, ...new Uint8Array(8191));
@@ -217,21 +218,28 @@ describe('the host of an engine', () => {
     ]);
   });
 
-  it('a warning is repeated only when changed, and ever less often, however many unknown senders send', async () => {
-    useVirtualTime();
-    const lines: string[] = [];
-    const { made, transport } = host({ label: 'ours' }, { log: (_, __, message, code) => code && lines.push(message) });
-    await made.start(false);
-    for (let second = 0; second < 400; second++) {
-      const from = parseAddress(`10.0.${second >> 8}.${second & 255}:7946`);
-      transport.handlers?.packet(from, alive('x', 2));
-      transport.handlers?.turn();
-      vi.advanceTimersByTime(1000);
-    }
-    // At once, then after 10, 20, 40, 80 and 160 s.
-    expect(lines).toHaveLength(6);
-    expect(lines[0]).toMatch(/^a node at 10\.0\.0\.[01] is ignored: its `label` differs; this node has "ours"\.$/);
-  });
+  it(
+    'a warning is repeated only when changed, and ever less often, however many unknown senders send',
+    LONG,
+    async () => {
+      useVirtualTime();
+      const lines: string[] = [];
+      const { made, transport } = host(
+        { label: 'ours' },
+        { log: (_, __, message, code) => code && lines.push(message) },
+      );
+      await made.start(false);
+      for (let second = 0; second < 400; second++) {
+        const from = parseAddress(`10.0.${second >> 8}.${second & 255}:7946`);
+        transport.handlers?.packet(from, alive('x', 2));
+        transport.handlers?.turn();
+        vi.advanceTimersByTime(1000);
+      }
+      // At once, then after 10, 20, 40, 80 and 160 s.
+      expect(lines).toHaveLength(6);
+      expect(lines[0]).toMatch(/^a node at 10\.0\.0\.[01] is ignored: its `label` differs; this node has "ours"\.$/);
+    },
+  );
 
   it('a single warning says that the system dropped packets, and which setting to change', async () => {
     useVirtualTime();
@@ -245,7 +253,7 @@ describe('the host of an engine', () => {
     expect(lines).toEqual([expect.stringContaining('net.core.rmem_max')]);
   });
 
-  it('name conflicts that somebody spoofs are not reported, and cause a limited number of pings', async () => {
+  it('name conflicts that somebody spoofs are not reported, and cause a limited number of pings', LONG, async () => {
     const conflicts: GossipEvent[] = [];
     const lines: string[] = [];
     const { made, transport } = host(

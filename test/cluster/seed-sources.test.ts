@@ -3,9 +3,10 @@ import { Cluster } from 'hearsay';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { readSeeds } from '../../src/cluster/seeds/lookup.ts';
 import { startNode, untilMembers } from '../helpers/clusters.ts';
+import { LONG } from '../helpers/long.ts';
 
 describe.each(['worker', 'inline'] as const)('with thread: %s', (thread) => {
-  test('a function is called again after it has failed and has listed nobody', async () => {
+  test('a function is called again after it has failed and has listed nobody', LONG, async () => {
     const a = await startNode('a', { thread: 'inline' });
     const seeds = vi.fn(async () => ['no address:x', a.self.address]);
     seeds.mockRejectedValueOnce(new Error('throttled')).mockResolvedValueOnce([]);
@@ -14,7 +15,7 @@ describe.each(['worker', 'inline'] as const)('with thread: %s', (thread) => {
     expect(seeds.mock.calls.length).toBeGreaterThanOrEqual(3);
   });
 
-  test('stop() aborts the signal of a function that is running', async () => {
+  test('stop() aborts the signal of a function that is running', LONG, async () => {
     const signals: AbortSignal[] = [];
     let isStarted = false;
     const seeds = ({ signal }) => (isStarted ? new Promise(() => signals.push(signal)) : []);
@@ -25,13 +26,13 @@ describe.each(['worker', 'inline'] as const)('with thread: %s', (thread) => {
     expect(signals[0].reason).toMatchObject({ name: 'AbortError' });
   });
 
-  test("an address without a port that a command prints is tried at the node's own port", async () => {
+  test("an address without a port that a command prints is tried at the node's own port", LONG, async () => {
     const { port } = (await startNode('a', { thread: 'inline', bind: '127.0.0.2:0' })).self;
     const b = await startNode('b', { thread, bind: `127.0.0.3:${port}`, seeds: ['exec=echo 127.0.0.2'] });
     await untilMembers(b, (members) => members.some(({ name }) => name === 'a'));
   });
 
-  test('a prefix is looked up before start() resolves', async () => {
+  test('a prefix is looked up before start() resolves', LONG, async () => {
     const { address } = (await startNode('a', { thread: 'inline' })).self;
     for (const seed of [`dns+${address.replace('127.0.0.1', 'localhost')}`, `exec=echo ${address}`]) {
       const b = await startNode(seed.slice(0, 3), { thread, seeds: [seed], requireJoin: true });
@@ -40,7 +41,7 @@ describe.each(['worker', 'inline'] as const)('with thread: %s', (thread) => {
   });
 });
 
-test('a leaf takes a function', async () => {
+test('a leaf takes a function', LONG, async () => {
   const { address } = (await startNode('a')).self;
   const leaf = await Cluster.start({ role: 'leaf', seeds: async () => [address] });
   onTestFinished(() => leaf.stop());
@@ -75,7 +76,7 @@ test('join() runs no command', async () => {
   await expect(a.join(['exec=exit 0'])).rejects.toMatchObject({ code: 'ERR_ARGUMENT_INVALID' });
 });
 
-test('advertise takes a host name, and refuses a mistyped IP', async () => {
+test('advertise takes a host name, and refuses a mistyped IP', LONG, async () => {
   expect((await startNode('a', { advertise: 'localhost:1234' })).self.address).toBe('127.0.0.1:1234');
   await expect(startNode('b', { advertise: '10.1' })).rejects.toMatchObject({ code: 'ERR_CONFIG_INVALID' });
 });

@@ -25,7 +25,7 @@ describe.each(['worker', 'inline'])('with the engine on the %s thread', (thread)
     expect(await heard).toEqual(sent);
   });
 
-  it.each(Object.entries(VERBS))('%s() works while and after a test fakes the timers', async (_, send) => {
+  it.each(Object.entries(VERBS))('%s() works while and after a test fakes the timers', LONG, async (_, send) => {
     const [a, b] = await start();
     const heard = next(b, 3);
     await b.subscribed();
@@ -37,7 +37,7 @@ describe.each(['worker', 'inline'])('with the engine on the %s thread', (thread)
     expect((await heard).map(textOf).sort()).toEqual(['0', '1', '2']);
   });
 
-  it('30 broadcasts that are not awaited arrive after stop()', async () => {
+  it('30 broadcasts that are not awaited arrive after stop()', LONG, async () => {
     const [a, b] = await start();
     const heard = next(b, 30);
     await Promise.allSettled([...range(30).map(() => a.broadcast(new Uint8Array(1000), { topic: 't' })), a.stop()]);

@@ -23,7 +23,7 @@ describe.each(kinds)('packets by %s', (transport) => {
   });
 });
 
-it.runIf(hasIpv6)('a cluster works over IPv6', async () => {
+it.runIf(hasIpv6)('a cluster works over IPv6', LONG, async () => {
   const a = await startNode('a', { bind: '[::1]:0' });
   expect(a.self.address).toMatch(/^\[::1\]:\d+$/);
   const b = await startNode('b', { bind: '[::1]:0', seeds: [a.self.address], requireJoin: true });

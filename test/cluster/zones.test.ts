@@ -1,9 +1,10 @@
 import { expect, test } from 'vitest';
 import { resolveOptions } from '../../src/cluster/input/resolve-options.ts';
 import { coordinates } from '../../src/sim/index.ts';
+import { LONG } from '../helpers/long.ts';
 import { zonedCluster } from '../helpers/zones.ts';
 
-test('a program learns which zones there are, which ones are lost, and who is the oldest', async () => {
+test('a program learns which zones there are, which ones are lost, and who is the oldest', LONG, async () => {
   const { sim, lines } = zonedCluster({ sizes: [5, 4, 3], lineMs: 25 });
   await sim.runAsync(5000);
   const cluster = sim.cluster('paris-4');
@@ -31,33 +32,37 @@ test('a program learns which zones there are, which ones are lost, and who is th
   expect(events).toEqual(['lost oslo', 'back oslo']);
 });
 
-test('each member sees what its zone sends over a line, and for how long the other side has known other members', async () => {
-  const { sim, lines } = zonedCluster({ sizes: [9, 5], lineMs: 25 });
-  await sim.runAsync(20_000);
-  const before = lines.bytes;
-  const lineOf = async (name: string) => (await sim.cluster(name).zones()).find(({ isOwn }) => !isOwn);
-  const first = await lineOf('paris-8');
-  await sim.runAsync(30_000);
-  const last = await lineOf('paris-8');
-  const { sent = 0, received = 0, sentPerSecond = 0, receivedPerSecond = 0 } = last?.traffic ?? {};
-  // The network counts 28 bytes of headers for each packet.
-  const packets = 30 * 2 * 3 * 2;
-  const crossed = sent + received - (first?.traffic?.sent ?? 0) - (first?.traffic?.received ?? 0);
-  expect(crossed / (lines.bytes - before - 28 * packets)).toBeCloseTo(1, 1);
-  expect((30 * (sentPerSecond + receivedPerSecond)) / crossed).toBeCloseTo(1, 1);
-  expect(last?.lagMs).toBe(0);
-  const { zoneBytes } = (await sim.cluster('paris-0').stats()).engine;
-  expect(zoneBytes['rome']?.sent).toBeGreaterThan(sent / 4);
+test(
+  'each member sees what its zone sends over a line, and for how long the other side has known other members',
+  LONG,
+  async () => {
+    const { sim, lines } = zonedCluster({ sizes: [9, 5], lineMs: 25 });
+    await sim.runAsync(20_000);
+    const before = lines.bytes;
+    const lineOf = async (name: string) => (await sim.cluster(name).zones()).find(({ isOwn }) => !isOwn);
+    const first = await lineOf('paris-8');
+    await sim.runAsync(30_000);
+    const last = await lineOf('paris-8');
+    const { sent = 0, received = 0, sentPerSecond = 0, receivedPerSecond = 0 } = last?.traffic ?? {};
+    // The network counts 28 bytes of headers for each packet.
+    const packets = 30 * 2 * 3 * 2;
+    const crossed = sent + received - (first?.traffic?.sent ?? 0) - (first?.traffic?.received ?? 0);
+    expect(crossed / (lines.bytes - before - 28 * packets)).toBeCloseTo(1, 1);
+    expect((30 * (sentPerSecond + receivedPerSecond)) / crossed).toBeCloseTo(1, 1);
+    expect(last?.lagMs).toBe(0);
+    const { zoneBytes } = (await sim.cluster('paris-0').stats()).engine;
+    expect(zoneBytes['rome']?.sent).toBeGreaterThan(sent / 4);
 
-  lines.cut.add('rome');
-  await sim.runAsync(20_000);
-  expect((await lineOf('paris-8'))?.lagMs).toBeGreaterThan(18_000);
-  lines.cut.clear();
-  await sim.runAsync(5000);
-  expect((await lineOf('paris-8'))?.lagMs).toBe(0);
-});
+    lines.cut.add('rome');
+    await sim.runAsync(20_000);
+    expect((await lineOf('paris-8'))?.lagMs).toBeGreaterThan(18_000);
+    lines.cut.clear();
+    await sim.runAsync(5000);
+    expect((await lineOf('paris-8'))?.lagMs).toBe(0);
+  },
+);
 
-test('members of another zone are as far as the line to it, also for members that are no relays', async () => {
+test('members of another zone are as far as the line to it, also for members that are no relays', LONG, async () => {
   const { sim, lines } = zonedCluster({ sizes: [9, 4, 3], lineMs: 25, layers: [{ kind: coordinates }] });
   await sim.runAsync(20_000);
   const cluster = sim.cluster('paris-8');
@@ -107,7 +112,7 @@ test('an invalid zone is refused with advice', () => {
   expect(resolveOptions({ zone: 'paris' }).settings.zone).toBe('paris');
 });
 
-test('calls avoid the instances of a lost zone, also in a registry that is opened after the loss', async () => {
+test('calls avoid the instances of a lost zone, also in a registry that is opened after the loss', LONG, async () => {
   const { sim, lines } = zonedCluster({ sizes: [5, 3, 3] });
   const offer = (name: string) => sim.cluster(name).registry().register({ name: 'web', port: 80 });
   const [inOslo] = await Promise.all(['oslo-1', 'rome-1', 'rome-2'].map(offer));

@@ -3,6 +3,7 @@ import { findMember, walk } from '../../src/dashboard/field/find.ts';
 import { layField, memberAt, spotOf } from '../../src/dashboard/field/layout.ts';
 import { orderMembers } from '../../src/dashboard/field/order.ts';
 import { Members } from '../../src/dashboard/state/members.ts';
+import { LONG } from '../helpers/long.ts';
 import { membersNamed } from './named.ts';
 import { SyntheticCluster } from './synthetic/cluster.ts';
 
@@ -55,7 +56,7 @@ describe('the order of members', () => {
 });
 
 describe('the field', () => {
-  test.each([300, 10_000])('%i members fit into the window, each in a cell of its own', (size) => {
+  test.each([300, 10_000])('%i members fit into the window, each in a cell of its own', LONG, (size) => {
     const members = size > 1000 ? LARGE : sized(size);
     const layout = layField(orderMembers(members).groups, WINDOW);
     expect(layout.height).toBeLessThanOrEqual(WINDOW.height);

@@ -10,6 +10,7 @@ import type { Address } from '../../src/util/address.ts';
 import { MESSAGE } from '../../src/wire/constants.ts';
 import { parsePushPull } from '../../src/wire/stream-body.ts';
 import { EMPTY_PARTS, encodeSync } from '../../src/wire/sync-message.ts';
+import { LONG } from '../helpers/long.ts';
 import { type Group, single, type TestNode } from '../helpers/pair.ts';
 import { encodePushPull, nodeState } from '../wire/push-pull.ts';
 
@@ -111,7 +112,7 @@ function nodesIn(made: TestNode, answer: Uint8Array | undefined): number {
 const REQUEST = encodePushPull(false, [], NO_BYTES);
 
 describe('requests for our whole state', () => {
-  it('requests for our whole state that come together get one answer, written and packed once', async () => {
+  it('requests for our whole state that come together get one answer, written and packed once', LONG, async () => {
     const { made, streams } = node(3000);
     const callers = Array.from({ length: 100 }, (_, i) => new Caller(i));
     for (const caller of callers) {

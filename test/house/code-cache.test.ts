@@ -6,6 +6,7 @@ import { buildSync } from 'esbuild';
 import { beforeEach, expect, it } from 'vitest';
 import { engineFile, WORKER_FILE } from '../../src/pool/worker-file.ts';
 import { suiteFolder } from '../helpers/folders.ts';
+import { LONG } from '../helpers/long.ts';
 
 const folder = suiteFolder();
 const file = join(folder, 'worker.cjs');
@@ -32,7 +33,7 @@ it('a patch of the same length wins over the code cache', () => {
   expect(call('runWithCodeCache')).toBe('false\nworker.cjs new\n');
 });
 
-it('a bundle runs from its source with other flags of V8', () => {
+it('a bundle runs from its source with other flags of V8', LONG, () => {
   expect(call('runWithCodeCache', '--no-opt')).toBe('false\nworker.cjs old\n');
 });
 

@@ -5,7 +5,7 @@ import { Simulation } from 'hearsay/sim';
 import { createAdapter } from 'hearsay/socket.io';
 import { describe, expect, test, vi } from 'vitest';
 import { readText } from '../helpers/files.ts';
-import { LONG } from '../helpers/long.ts';
+import { LONG, LONG_SWEEP } from '../helpers/long.ts';
 import { SWEEP, sweep } from '../helpers/sweep.ts';
 import { recipeLoader } from './recipe-loader.ts';
 import { FAULTS, PAUSE_MS, play } from './recipe-play.ts';
@@ -69,7 +69,7 @@ describe.each(FAULTS)('under %s', SWEEP, (fault) => {
     }
   });
 
-  test.each(SEEDS)('only a cache that was paused keeps an invalidated key, briefly (seed %i)', async (seed) => {
+  test.each(SEEDS)('only a cache that was paused keeps an invalidated key, briefly (seed %i)', LONG, async (seed) => {
     const { invalidator } = await load('cache.ts');
     const invalidated = [];
     const stale = [];
@@ -117,7 +117,7 @@ describe.each(FAULTS)('under %s', SWEEP, (fault) => {
     expect(last(allowed.map(({ ms }) => ms))).toBeLessThan(noticeMs(fault) + (fault === 'kill -9' ? 0 : 1000));
   });
 
-  test.each(SEEDS)('presence lists the users of the processes that run (seed %i)', async (seed) => {
+  test.each(SEEDS)('presence lists the users of the processes that run (seed %i)', LONG, async (seed) => {
     const { presence } = await load('presence.ts');
     const wrongSince = new Map();
     let longestMs = 0;
@@ -161,7 +161,7 @@ describe.each(FAULTS)('under %s', SWEEP, (fault) => {
     expect(missing.filter(({ name, ms }) => name !== 'n0' || ms < PAUSE_MS || ms > PAUSE_MS + 1000)).toEqual([]);
   });
 
-  test.each(SEEDS)('cron runs each period once, or reports it as missed (seed %i)', async (seed) => {
+  test.each(SEEDS)('cron runs each period once, or reports it as missed (seed %i)', LONG, async (seed) => {
     const { cron } = await load('cron.ts');
     const store = memoryStore();
     const runs = [];
@@ -230,7 +230,7 @@ describe('a deploy of cron', () => {
     return { sim, start, sleep: (ms) => new Promise((resolve) => clock.after(ms, resolve)) };
   }
 
-  test('changes the period from a day to a minute, whichever process runs the job', SWEEP, async () => {
+  test('changes the period from a day to a minute, whichever process runs the job', LONG_SWEEP, async () => {
     const { sim, start } = await deployer();
     const [job, minutes] = [vi.fn(), sweep(4, 30)];
     await start('old', 86_400_000, job);

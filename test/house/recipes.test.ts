@@ -2,6 +2,7 @@
 import { memoryStore } from 'hearsay/actors';
 import { Simulation } from 'hearsay/sim';
 import { expect, onTestFinished, test } from 'vitest';
+import { LONG } from '../helpers/long.ts';
 import { recipeLoader } from './recipe-loader.ts';
 
 const load = recipeLoader();
@@ -13,7 +14,7 @@ function simulate() {
   return { sim, clusters: names.map((name) => sim.cluster(name)) };
 }
 
-test('the rate limit counts the requests of all members, per key and window', async () => {
+test('the rate limit counts the requests of all members, per key and window', LONG, async () => {
   const { rateLimiter } = await load('limit.ts');
   const { sim, clusters } = simulate();
   const limiters = clusters.map((cluster) => rateLimiter(cluster, 4, 5000));
@@ -26,7 +27,7 @@ test('the rate limit counts the requests of all members, per key and window', as
   expect(await limiters[0]('ada')).toBe(true);
 });
 
-test('presence follows connections, a partition and a crash', async () => {
+test('presence follows connections, a partition and a crash', LONG, async () => {
   const { presence } = await load('presence.ts');
   const { sim, clusters } = simulate();
   const [a, b, c] = clusters.map((cluster) => presence(cluster));
@@ -59,31 +60,35 @@ test('a member knows the feature flags once it has opened them, and sees changes
   sim.until(() => !first.isOn('beta'), 2000);
 });
 
-test('cron runs once per period through a pause, and learns how many runs a restart of all hosts has cost', async () => {
-  const { cron } = await load('cron.ts');
-  const { sim, clusters } = simulate();
-  const store = memoryStore();
-  const runs: { name: string; period: number; missed: number }[] = [];
-  const start = ({ name }) =>
-    cron(sim.cluster(name), store, 'report', 1000, (missed: number) =>
-      runs.push({ name, period: Math.floor(sim.node(name).wallMs(sim.nowMs) / 1000), missed }),
-    );
-  await Promise.all(clusters.map(start));
-  await sim.untilAsync(() => runs.length === 2, 20_000);
-  // After the commit of that run, which would otherwise be repeated.
-  await sim.runAsync(100);
-  sim.pause(runs[1].name, 4000);
-  await sim.untilAsync(() => runs.length === 8, 20_000);
-  await sim.runAsync(100);
-  for (const { name } of clusters) sim.crash(name);
-  await sim.runAsync(5000);
-  await start(sim.restart('n0'));
-  await sim.untilAsync(() => runs.length === 10, 20_000);
-  expect(runs[8]?.missed).toBeGreaterThanOrEqual(4);
-  for (const [i, run] of runs.slice(1).entries()) expect(run.period - run.missed - 1).toBe(runs[i]?.period);
-});
+test(
+  'cron runs once per period through a pause, and learns how many runs a restart of all hosts has cost',
+  LONG,
+  async () => {
+    const { cron } = await load('cron.ts');
+    const { sim, clusters } = simulate();
+    const store = memoryStore();
+    const runs: { name: string; period: number; missed: number }[] = [];
+    const start = ({ name }) =>
+      cron(sim.cluster(name), store, 'report', 1000, (missed: number) =>
+        runs.push({ name, period: Math.floor(sim.node(name).wallMs(sim.nowMs) / 1000), missed }),
+      );
+    await Promise.all(clusters.map(start));
+    await sim.untilAsync(() => runs.length === 2, 20_000);
+    // After the commit of that run, which would otherwise be repeated.
+    await sim.runAsync(100);
+    sim.pause(runs[1].name, 4000);
+    await sim.untilAsync(() => runs.length === 8, 20_000);
+    await sim.runAsync(100);
+    for (const { name } of clusters) sim.crash(name);
+    await sim.runAsync(5000);
+    await start(sim.restart('n0'));
+    await sim.untilAsync(() => runs.length === 10, 20_000);
+    expect(runs[8]?.missed).toBeGreaterThanOrEqual(4);
+    for (const [i, run] of runs.slice(1).entries()) expect(run.period - run.missed - 1).toBe(runs[i]?.period);
+  },
+);
 
-test('cron runs a job again when its process is paused after confirmed()', async () => {
+test('cron runs a job again when its process is paused after confirmed()', LONG, async () => {
   const { cron } = await load('cron.ts');
   const { sim, clusters } = simulate();
   const store = memoryStore();
@@ -99,7 +104,7 @@ test('cron runs a job again when its process is paused after confirmed()', async
   expect(runs[1].due).toBe(runs[0].due);
 });
 
-test('a hot reload stops the earlier member', async () => {
+test('a hot reload stops the earlier member', LONG, async () => {
   const first = await load('member.ts');
   const second = await load('member.ts');
   onTestFinished(() => second.cluster.stop());

@@ -4,6 +4,7 @@ import type { Arena, BackendName, BroadcastQueue } from '../../src/kernels/contr
 import { JsBroadcastQueue } from '../../src/kernels/js/broadcast-queue.ts';
 import { HEADER, QUEUE, QUEUE_ITEM, REQUEST_FLAG } from '../../src/kernels/layout.ts';
 import { NativeBroadcastQueue } from '../../src/kernels/native/broadcast-queue.ts';
+import { LONG } from '../helpers/long.ts';
 import {
   DEFAULT_SIZES,
   ENGINES,
@@ -210,7 +211,7 @@ describe.each(ENGINES)('BroadcastQueue on %s: bounds', (engine) => {
     expect(drainOnce(queue)).toEqual([3, 2, 4]);
   });
 
-  test('a thousand rounds of long and short messages lose no memory to holes', () => {
+  test('a thousand rounds of long and short messages lose no memory to holes', LONG, () => {
     const queue = makeQueue(engine, { heapBytes: 8192, capacity: 40 });
     for (let round = 0; round < 1000; round++) {
       const lengths = [2000, 7, 900, 64, 1500];

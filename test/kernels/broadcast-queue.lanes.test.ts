@@ -2,6 +2,7 @@ import { describe, expect, test } from 'vitest';
 import type { BackendName, BroadcastQueue } from '../../src/kernels/contract.ts';
 import { QUEUE } from '../../src/kernels/layout.ts';
 import { Prng } from '../../src/util/prng.ts';
+import { LONG } from '../helpers/long.ts';
 import {
   ENGINES,
   enqueue,
@@ -59,7 +60,7 @@ class BusyNode {
 }
 
 describe.each(ENGINES)('fair lanes on %s', (engine) => {
-  test('without a share for user messages, endless membership updates keep them waiting for ever', () => {
+  test('without a share for user messages, endless membership updates keep them waiting for ever', LONG, () => {
     const node = new BusyNode(engine, () => 60);
     node.user(5, 100);
     for (let i = 0; i < 500; i++) expect(node.packet(0).user).toBe(0);
@@ -138,7 +139,7 @@ describe.each(ENGINES)('fair lanes on %s', (engine) => {
 });
 
 describe.each(ENGINES)('limits on %s', (engine) => {
-  test('no packet exceeds its budget, and every message is sent from once to transmitLimit times', () => {
+  test('no packet exceeds its budget, and every message is sent from once to transmitLimit times', LONG, () => {
     for (let seed = 1; seed <= 40; seed++) {
       const prng = new Prng(seed);
       const transmitLimit = prng.below(8);

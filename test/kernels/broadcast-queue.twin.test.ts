@@ -3,8 +3,8 @@ import { grownBroadcastQueueArena } from '../../src/kernels/arenas/broadcast-que
 import type { BroadcastQueue } from '../../src/kernels/contract.ts';
 import { QUEUE } from '../../src/kernels/layout.ts';
 import { Prng } from '../../src/util/prng.ts';
-import { LONG } from '../helpers/long.ts';
-import { SWEEP, sweep } from '../helpers/sweep.ts';
+import { LONG, LONG_SWEEP } from '../helpers/long.ts';
+import { sweep } from '../helpers/sweep.ts';
 import { ENGINES, finishedTokens, makeQueue, word } from './broadcast-queue.driver.ts';
 import { ModelQueue } from './broadcast-queue.model.ts';
 import { apply, OpGenerator, randomSizes } from './broadcast-queue.ops.ts';
@@ -20,7 +20,7 @@ function sameBytes(a: BroadcastQueue, b: BroadcastQueue): boolean {
 describe('native and TypeScript broadcast queues', () => {
   test.runIf(ENGINES.includes('native'))(
     'both broadcast queues leave the same bytes after every step of generated logs',
-    SWEEP,
+    LONG_SWEEP,
     () => {
       let steps = 0;
       for (let seed = 1; steps < OPS; seed++) {

@@ -5,6 +5,7 @@ import { Hash64 } from '../../src/kernels/js/hash64.ts';
 import { CODEC, RECORD } from '../../src/kernels/layout.ts';
 import { Prng } from '../../src/util/prng.ts';
 import { REJECT } from '../../src/wire/constants.ts';
+import { LONG } from '../helpers/long.ts';
 import { alive, bring, ENGINES, type RecordSpec } from './member-table.fixtures.ts';
 import { SyncRig, sizesFor, someMember, stir } from './sync.fixtures.ts';
 
@@ -130,7 +131,7 @@ describe.each(ENGINES)('delta, $name', (engine) => {
     ).toBe(true);
   });
 
-  test('a forged block with a correct checksum is refused whole or read within all limits', () => {
+  test('a forged block with a correct checksum is refused whole or read within all limits', LONG, () => {
     const { rig } = filled(engine, 30);
     const [block] = rig.encode(rig.used(), 32768) as [Uint8Array];
     const prng = new Prng(5);

@@ -1,3 +1,4 @@
+// @module-tag long
 // Random tables, encoded by the twin and by C++ under random budgets, and read back with random damage:
 // results and arenas must be equal byte for byte.
 import { describe, expect, it } from 'vitest';

@@ -2,6 +2,7 @@
 // equal byte for byte.
 import { describe, expect, it } from 'vitest';
 import { Prng } from '../../src/util/prng.ts';
+import { LONG } from '../helpers/long.ts';
 import { ENGINES, type Rig } from './member-table.fixtures.ts';
 import { SyncRig, sizesFor, someMember, stir } from './sync.fixtures.ts';
 
@@ -10,7 +11,7 @@ const EPISODES = Number(process.env['HEARSAY_TWIN_EPISODES'] ?? 60);
 const same = (a: Rig['table']['arena'], b: Rig['table']['arena']): boolean => Buffer.from(a).equals(Buffer.from(b));
 
 describe.skipIf(ENGINES.length < 2)('digest kernels in TypeScript and C++', () => {
-  it(`both digest kernels leave the same bytes after each step of ${EPISODES} random tables`, () => {
+  it(`both digest kernels leave the same bytes after each step of ${EPISODES} random tables`, LONG, () => {
     for (let seed = 1; seed <= EPISODES; seed++) {
       const prng = new Prng(seed);
       const capacity = 1 + prng.below(300);

@@ -6,7 +6,8 @@ import { EntryReader, EntryWriter, MessageReader, MessageWriter } from '../../sr
 import { StateHash } from '../../src/state/reconcile/hashes.ts';
 import { Prng } from '../../src/util/prng.ts';
 import { REJECT } from '../../src/wire/constants.ts';
-import { SWEEP, sweep } from '../helpers/sweep.ts';
+import { LONG, LONG_SWEEP } from '../helpers/long.ts';
+import { sweep } from '../helpers/sweep.ts';
 
 const KEY = Uint32Array.of(1, 0xfffffff0, 3, 0x80000000);
 const WRITERS = ['a#1', 'node-17#lq3x!', 'größe#2', 'w'.repeat(200)];
@@ -43,7 +44,7 @@ function hashesOf(hash, entry) {
 describe.each([JS_MAP_RECORDS, backend.mapRecords])('the records of a map, kernel %#', (kernel) => {
   const hash = new StateHash(KEY, kernel);
 
-  it('a batch yields the records that were written, with the hashes of single ones', () => {
+  it('a batch yields the records that were written, with the hashes of single ones', LONG, () => {
     const prng = new Prng(1);
     for (let i = 0; i < 300; i++) {
       const entries = randomEntries(prng);
@@ -63,22 +64,26 @@ describe.each([JS_MAP_RECORDS, backend.mapRecords])('the records of a map, kerne
   });
 });
 
-it.runIf(backend.name === 'native')('twin and C++ leave the same fields, and refuse the same damage', SWEEP, () => {
-  const prng = new Prng(3);
-  const outcomes = new Set();
-  for (let i = 0; i < sweep(1000, 5000); i++) {
-    const whole = messageOf(randomEntries(prng));
-    for (let left = prng.below(3); left > 0; left--)
-      whole[1 + prng.below(Math.min(40, whole.length - 1))] = prng.below(256);
-    const message = prng.below(4) === 0 ? whole.subarray(0, 1 + prng.below(whole.length)) : whole;
-    const [twin, native] = [JS_MAP_RECORDS, backend.mapRecords].map((kernel) => {
-      const fields = new Int32Array(whole[0] * MAP_RECORD.words);
-      const end = kernel.index(message, 1, whole[0], fields);
-      if (end >= 0) kernel.hash(message, new Int32Array(KEY.buffer), whole[0], fields);
-      return end < 0 ? end : `${end} ${fields}`;
-    });
-    expect(native).toBe(twin);
-    outcomes.add(typeof twin === 'number' ? twin : 0);
-  }
-  expect(outcomes).toEqual(new Set([0, -REJECT.truncated, -REJECT.malformed]));
-});
+it.runIf(backend.name === 'native')(
+  'twin and C++ leave the same fields, and refuse the same damage',
+  LONG_SWEEP,
+  () => {
+    const prng = new Prng(3);
+    const outcomes = new Set();
+    for (let i = 0; i < sweep(1000, 5000); i++) {
+      const whole = messageOf(randomEntries(prng));
+      for (let left = prng.below(3); left > 0; left--)
+        whole[1 + prng.below(Math.min(40, whole.length - 1))] = prng.below(256);
+      const message = prng.below(4) === 0 ? whole.subarray(0, 1 + prng.below(whole.length)) : whole;
+      const [twin, native] = [JS_MAP_RECORDS, backend.mapRecords].map((kernel) => {
+        const fields = new Int32Array(whole[0] * MAP_RECORD.words);
+        const end = kernel.index(message, 1, whole[0], fields);
+        if (end >= 0) kernel.hash(message, new Int32Array(KEY.buffer), whole[0], fields);
+        return end < 0 ? end : `${end} ${fields}`;
+      });
+      expect(native).toBe(twin);
+      outcomes.add(typeof twin === 'number' ? twin : 0);
+    }
+    expect(outcomes).toEqual(new Set([0, -REJECT.truncated, -REJECT.malformed]));
+  },
+);

@@ -10,7 +10,7 @@ import { mixBits } from '../../src/util/hash.ts';
 import { Prng } from '../../src/util/prng.ts';
 import { ringPosition } from '../../src/util/ring.ts';
 import { EVIDENCE, EXT, MESSAGE, STATUS } from '../../src/wire/constants.ts';
-import { LONG_SWEEP } from '../helpers/long.ts';
+import { LONG, LONG_SWEEP } from '../helpers/long.ts';
 import { sweep } from '../helpers/sweep.ts';
 import { ENGINES, type RecordSpec, Rig, type RigOptions, writeRecords } from './member-table.fixtures.ts';
 
@@ -344,7 +344,7 @@ if (ENGINES.length > 1) {
 }
 
 describe('member table: invariants of the twin', () => {
-  it('the member table is consistent after each of 20,000 operations', () => {
+  it('the member table is consistent after each of 20,000 operations', LONG, () => {
     const [twin] = ENGINES;
     if (!twin) throw new Error('there is always a twin');
     const seen = runEpisodes((options) => [new Rig(twin, options)], 20_000);

@@ -10,6 +10,7 @@ import { CODEC } from '../../src/kernels/layout.ts';
 import { NativePacketCodec } from '../../src/kernels/native/packet-codec.ts';
 import { hasNativeClass } from '../../src/kernels/native.ts';
 import { lzwBound } from '../../src/wire/lzw.ts';
+import { LONG_SWEEP } from '../helpers/long.ts';
 import { SWEEP, sweep } from '../helpers/sweep.ts';
 import { deliver, deliverState, packetsRead, resultOf, unusedIsZero } from './packet-codec.fixtures.ts';
 import { DatagramGenerator } from './packet-codec.generator.ts';
@@ -40,7 +41,7 @@ function pair(shape: PacketCodecOptions): [PacketCodec, PacketCodec] {
 }
 
 describe.runIf(hasNativeClass('PacketCodec'))(`packet codec, twin against native, seed ${SEED}`, () => {
-  it('both skip the same structs, whole or damaged', SWEEP, () => {
+  it('both skip the same structs, whole or damaged', LONG_SWEEP, () => {
     const random = new DatagramGenerator(SEED);
     const [twin, native] = pair(SHAPES[0]);
     const counts = new Set();
@@ -55,7 +56,7 @@ describe.runIf(hasNativeClass('PacketCodec'))(`packet codec, twin against native
     expect([...counts]).toEqual(expect.arrayContaining([0, 1, 2]));
   });
 
-  it('both packet codecs leave the same bytes after the same datagrams', SWEEP, () => {
+  it('both packet codecs leave the same bytes after the same datagrams', LONG_SWEEP, () => {
     const random = new DatagramGenerator(SEED);
     const codecs = SHAPES.map(pair);
     const codes = new Set<number>();

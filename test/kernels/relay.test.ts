@@ -4,6 +4,7 @@ import { bytesOf } from '../../src/util/bytes.ts';
 import { Prng } from '../../src/util/prng.ts';
 import { EXT, MESSAGE, STATUS } from '../../src/wire/constants.ts';
 import { encodeAlive, encodeDead, encodeSuspect } from '../../src/wire/messages.ts';
+import { LONG } from '../helpers/long.ts';
 import { encoded } from '../wire/encode.ts';
 import { fill, makeQueue, word } from './broadcast-queue.driver.ts';
 import {
@@ -69,7 +70,7 @@ describe.each(ENGINES)('updates about changes on $name', (engine) => {
 
 const KINDS = [MESSAGE.alive, MESSAGE.alive, MESSAGE.suspect, MESSAGE.dead, MESSAGE.pushPull];
 
-test.runIf(ENGINES.length > 1)('both backends leave the same bytes after relaying generated changes', () => {
+test.runIf(ENGINES.length > 1)('both backends leave the same bytes after relaying generated changes', LONG, () => {
   for (let seed = 1; seed <= 30; seed++) {
     const prng = new Prng(seed);
     const name = () => `n${prng.below(20)}`;

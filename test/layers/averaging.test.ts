@@ -14,6 +14,7 @@ import { Simulation, type SimulationOptions } from '../../src/sim/index.ts';
 import type { Address } from '../../src/util/address.ts';
 import { fromHex, toHex } from '../../src/util/bytes.ts';
 import { MESSAGE } from '../../src/wire/constants.ts';
+import { LONG, LONG_SWEEP } from '../helpers/long.ts';
 import { acquainted } from '../helpers/simulations.ts';
 import { SWEEP, seedsTo, sweep } from '../helpers/sweep.ts';
 import { compound } from '../kernels/packet-codec.fixtures.ts';
@@ -43,7 +44,7 @@ describe('averaging', () => {
   });
 
   const members = sweep(50, 300);
-  it(`averaging counts ${members} members to a thousandth, and follows crashes and joins`, SWEEP, () => {
+  it(`averaging counts ${members} members to a thousandth, and follows crashes and joins`, LONG_SWEEP, () => {
     const sim = cluster(members, { history: 100 });
     expect(Math.abs(estimate(sim, 'n7') / members - 1)).toBeLessThan(0.001);
     for (let i = 10; i < 50; i++) sim.crash(`n${i}`);
@@ -51,7 +52,7 @@ describe('averaging', () => {
     expect(Math.abs(estimate(sim, 'n7') / (members - 40) - 1)).toBeLessThan(0.001);
   });
 
-  it('an averaging ends on all members and costs nothing afterwards', () => {
+  it('an averaging ends on all members and costs nothing afterwards', LONG, () => {
     const sim = cluster(50);
     estimate(sim, 'n3', 30);
     sim.run(3000);
@@ -61,7 +62,7 @@ describe('averaging', () => {
     expect(sim.up.reduce((sum, { engine }) => sum + engine.stats.layerMessagesReceived, 0)).toBe(before);
   });
 
-  it('averaging is wrong by only a few per cent when packets are lost', SWEEP, () => {
+  it('averaging is wrong by only a few per cent when packets are lost', LONG_SWEEP, () => {
     const count = sweep(50, 100);
     const errors = seedsTo(sweep(3, 5)).map((seed) => {
       const sim = cluster(count, { seed, network: { loss: 0.01 } });
@@ -94,21 +95,25 @@ describe('averaging', () => {
     }
   });
 
-  it('of five averagings at once two succeed, and the others fail with the reason instead of a wrong number', () => {
-    const sim = cluster(40);
-    const requests = Array.from({ length: 5 }, (_, i) => ({
-      name: `n${i}`,
-      request: sim.act(`n${i}`, (engine, now) => ask(engine, now)),
-    }));
-    sim.run(20_000);
-    const outcomes = requests.map(({ name, request }) => {
-      const done = sim.node(name).events.find((event) => event.type === 'done' && event.request === request);
-      return done?.type === 'done' ? done : undefined;
-    });
-    const [good, bad] = [true, false].map((ok) => outcomes.filter((outcome) => outcome?.ok === ok));
-    expect(good?.map((outcome) => Math.round(outcome?.value as number))).toEqual([40, 40]);
-    expect(bad?.map((outcome) => outcome?.detail)).toEqual(new Array(3).fill(expect.stringContaining('try again')));
-  });
+  it(
+    'of five averagings at once two succeed, and the others fail with the reason instead of a wrong number',
+    LONG,
+    () => {
+      const sim = cluster(40);
+      const requests = Array.from({ length: 5 }, (_, i) => ({
+        name: `n${i}`,
+        request: sim.act(`n${i}`, (engine, now) => ask(engine, now)),
+      }));
+      sim.run(20_000);
+      const outcomes = requests.map(({ name, request }) => {
+        const done = sim.node(name).events.find((event) => event.type === 'done' && event.request === request);
+        return done?.type === 'done' ? done : undefined;
+      });
+      const [good, bad] = [true, false].map((ok) => outcomes.filter((outcome) => outcome?.ok === ok));
+      expect(good?.map((outcome) => Math.round(outcome?.value as number))).toEqual([40, 40]);
+      expect(bad?.map((outcome) => outcome?.detail)).toEqual(new Array(3).fill(expect.stringContaining('try again')));
+    },
+  );
 
   describe('averagings that somebody starts without end', () => {
     const pushes = (count: number, cycles = CYCLES_MAX): Uint8Array =>
@@ -144,7 +149,7 @@ describe('averaging', () => {
     });
   });
 
-  it.runIf(hasNativeClass('PacketCodec'))('averaging gives the same number on both backends', () => {
+  it.runIf(hasNativeClass('PacketCodec'))('averaging gives the same number on both backends', LONG, () => {
     const [native, js] = (['native', 'js'] as const).map((backend) => estimate(cluster(60, { backend }), 'n1'));
     expect(native).toBe(js);
   });

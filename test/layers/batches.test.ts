@@ -6,6 +6,7 @@ import { encodeMessage, parse } from '../../src/layers/broadcast/message.ts';
 import type { Simulation } from '../../src/sim/index.ts';
 import { textOf } from '../../src/util/bytes.ts';
 import { BATCH_MESSAGES_MAX } from '../../src/wire/batch.ts';
+import { LONG } from '../helpers/long.ts';
 import { broadcast, sum } from '../helpers/simulations.ts';
 import { noise, together } from './broadcasts.ts';
 
@@ -83,7 +84,7 @@ describe('the broadcasts of one turn', () => {
     expect(sim.node('n1').messages()).toEqual(texts(100, 100));
   });
 
-  it('all reach four members at 1 Mbit/s, also after many lone messages', async () => {
+  it('all reach four members at 1 Mbit/s, also after many lone messages', LONG, async () => {
     const sim = together(5, { network: { bandwidth: 125 } });
     for (let i = 0; i < 50; i++) await sim.cluster('n0').broadcast(noise(2000));
     const reports = await Promise.all(Array.from({ length: 500 }, () => sim.cluster('n0').broadcast(noise(2000))));
@@ -108,7 +109,7 @@ describe('the broadcasts of one turn', () => {
     expect(sim.node('n1').messages()).toEqual(texts(100, 100));
   });
 
-  it('all reach a leaf, which takes them more slowly', async () => {
+  it('all reach a leaf, which takes them more slowly', LONG, async () => {
     const sim = together(2);
     const leaf = sim.addLeaf('leaf', ['n1']);
     await sim.runAsync(1000);
@@ -128,7 +129,7 @@ it('messages of separate turns form a batch while the window is full', () => {
 });
 
 describe('a member that reads no batches', () => {
-  it('gets single messages, in order, and each call has its own report', async () => {
+  it('gets single messages, in order, and each call has its own report', LONG, async () => {
     const sim = together(2);
     sim.addNode('old', { lacks: ['links'] });
     sim.joinAll();

@@ -6,6 +6,7 @@ import { KIND, type TreeMessage } from '../../src/layers/broadcast/message.ts';
 import type { MemberRef } from '../../src/protocol/layer.ts';
 import { oneWay, type Simulation } from '../../src/sim/index.ts';
 import { MESSAGE } from '../../src/wire/constants.ts';
+import { LONG } from '../helpers/long.ts';
 import { SWEEP, sweep } from '../helpers/sweep.ts';
 import { noise, together } from './broadcasts.ts';
 
@@ -15,7 +16,7 @@ const lengthsAt = (sim: Simulation, name: string): number[] =>
   sim.node(name).events.flatMap((event) => (event.type === 'message' ? [event.payload.length] : []));
 
 describe('a burst of broadcasts', () => {
-  it('of more than 4,096 calls resolves each of them, with 64 in flight at first', async () => {
+  it('of more than 4,096 calls resolves each of them, with 64 in flight at first', LONG, async () => {
     const sim = together(3);
     let copies = 0;
     sim.check({ name: 'copies', packet: ({ name }, bytes) => void (name === 'n0' && isCopy(bytes) && copies++) });
@@ -104,7 +105,7 @@ describe('delivered', () => {
     expect(sim.node('n1').messages()).toEqual(['first', 'third']);
   });
 
-  it('counts all for an ordered message behind an upload of more than 5 s, which arrives first', async () => {
+  it('counts all for an ordered message behind an upload of more than 5 s, which arrives first', LONG, async () => {
     const sim = together(3, { network: { bandwidth: 400 } });
     const lengths = [3_000_000, 6];
     const reports = await Promise.all(lengths.map((n) => sim.cluster('n0').broadcast(noise(n), { order: 'sender' })));

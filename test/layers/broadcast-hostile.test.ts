@@ -21,7 +21,7 @@ import { Prng } from '../../src/util/prng.ts';
 import { ringPosition } from '../../src/util/ring.ts';
 import { MESSAGE } from '../../src/wire/constants.ts';
 import { TAGGED } from '../../src/wire/sender-tag.ts';
-import { LONG_SWEEP } from '../helpers/long.ts';
+import { LONG, LONG_SWEEP } from '../helpers/long.ts';
 import { acquainted } from '../helpers/simulations.ts';
 import { sweep } from '../helpers/sweep.ts';
 
@@ -80,7 +80,7 @@ describe('a malicious member', () => {
     for (const node of sim.up) expect(node.messages(), node.name).toEqual(node.name === 'n1' ? [] : ['first']);
   });
 
-  it('that repeats a message a thousand times causes one delivery, and no more copies', () => {
+  it('that repeats a message a thousand times causes one delivery, and no more copies', LONG, () => {
     const sim = together(50);
     const body = message(idOf(1, 1), 'x'.repeat(700));
     let copies = 0;
@@ -92,7 +92,7 @@ describe('a malicious member', () => {
     expect(sim.up.flatMap((node) => node.messages())).toHaveLength(49);
   });
 
-  it('that asks every member to tell all causes no more copies than it sends, times the parts of a tree', () => {
+  it('that asks every member to tell all causes no more copies than it sends, times the parts of a tree', LONG, () => {
     const sim = together(100);
     let copies = 0;
     sim.check({ name: 'copies', packet: (_, { length }) => void (length > 700 && copies++) });
@@ -103,7 +103,7 @@ describe('a malicious member', () => {
     expect(sim.up.flatMap((node) => node.messages())).toHaveLength(99);
   });
 
-  it('cannot forge how many have a message', async () => {
+  it('cannot forge how many have a message', LONG, async () => {
     const sim = together(30, { latency: { kind: 'fixed', ms: 20 } });
     sim.rule(({ from }) => (from === 'n1' ? 'drop' : undefined));
     const id = firstId(sim);
@@ -120,7 +120,7 @@ describe('a malicious member', () => {
     expect((await sent).delivered).toBeLessThan(30);
   });
 
-  it('cannot make a member send a long message again and again', () => {
+  it('cannot make a member send a long message again and again', LONG, () => {
     const sim = together(10);
     const data = 'x'.repeat(60_000);
     send(sim, 'n2', message(idOf(1, 1), data, { level: 12 }));
@@ -141,7 +141,7 @@ describe('a malicious member', () => {
     expect(new Set(sim.up.flatMap((node) => node.messages()))).toEqual(new Set(['first']));
   });
 
-  it('cannot claim that a million members gave its answer', async () => {
+  it('cannot claim that a million members gave its answer', LONG, async () => {
     const sim = together(30, { latency: { kind: 'fixed', ms: 20 } });
     for (const { name } of sim.up) sim.cluster(name).answer(() => 'yes');
     sim.rule(({ from }) => (from === 'n1' ? 'drop' : undefined));
@@ -159,7 +159,7 @@ describe('a malicious member', () => {
     expect(answers.map(({ data, members }) => [textOf(data), members])).toEqual([['yes', 29]]);
   });
 
-  it('cannot make others avoid all members', async () => {
+  it('cannot make others avoid all members', LONG, async () => {
     const copiesOf = async (lies: boolean): Promise<number> => {
       const sim = together(100);
       const positions = sim.up.map(({ name }) => ringPosition(bytesOf(name)));
@@ -229,7 +229,7 @@ describe('a member keeps no more than its limits allow', () => {
     expect(givenUp).toBe(3000 - ASSEMBLIES_MAX);
   });
 
-  it('of messages that wait for earlier ones, and gives them to the program in order', () => {
+  it('of messages that wait for earlier ones, and gives them to the program in order', LONG, () => {
     const order = new OrderedReceiver();
     const passed: number[] = [];
     for (let i = 0; i < 3000; i++)

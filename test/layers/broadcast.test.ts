@@ -4,6 +4,7 @@ import { HEADER, ROW } from '../../src/kernels/layout.ts';
 import { LATENCY, Simulation } from '../../src/sim/index.ts';
 import { bytesOf } from '../../src/util/bytes.ts';
 import { STATUS } from '../../src/wire/constants.ts';
+import { LONG, LONG_SWEEP } from '../helpers/long.ts';
 import { SWEEP, sweep } from '../helpers/sweep.ts';
 import { noise, together } from './broadcasts.ts';
 
@@ -12,7 +13,7 @@ const received = (sim: Simulation): Map<string, readonly string[]> =>
   new Map(sim.up.map((node) => [node.name, node.messages()]));
 
 describe('broadcast()', () => {
-  it('reaches all members once, with one packet for each', async () => {
+  it('reaches all members once, with one packet for each', LONG, async () => {
     const sim = together(200);
     let copies = 0;
     const data = Uint8Array.from({ length: 700 }, (_, i) => (i * i * 7919) >> 3);
@@ -23,7 +24,7 @@ describe('broadcast()', () => {
     for (const [name, messages] of received(sim)) expect(messages, name).toHaveLength(name === 'n7' ? 0 : 1);
   });
 
-  it.each([0.01, 0.2])('reaches all members once with %d loss, and knows it', SWEEP, async (loss) => {
+  it.each([0.01, 0.2])('reaches all members once with %d loss, and knows it', LONG_SWEEP, async (loss) => {
     const count = sweep(40, 100);
     const sim = together(count, {
       profile: 'lan',
@@ -71,7 +72,7 @@ describe('broadcast()', () => {
     for (const [name, messages] of received(sim)) expect(messages, name).toHaveLength(name === 'n0' ? 0 : 1);
   });
 
-  it('reaches all others, and counts them, when half of the members have died a moment ago', SWEEP, async () => {
+  it('reaches all others, and counts them, when half of the members have died a moment ago', LONG_SWEEP, async () => {
     const half = sweep(40, 100);
     const sim = together(2 * half, { network: { latency: LATENCY.wan } });
     for (let i = half; i < 2 * half; i++) sim.crash(`n${i}`);
@@ -89,7 +90,7 @@ describe('broadcast()', () => {
     expect([...received(sim).values()].flat()).toHaveLength(19);
   });
 
-  it('is heard once by members that know no trees, and by those of memberlist', async () => {
+  it('is heard once by members that know no trees, and by those of memberlist', LONG, async () => {
     const sim = new Simulation({ seed: 5, profile: 'lan', network: { loss: 0.02 } });
     sim.addNodes(20, 'new');
     for (let i = 0; i < 10; i++) sim.addNode(`old${i}`, { lacks: ['broadcast'] });
@@ -106,7 +107,7 @@ describe('broadcast()', () => {
     }
   });
 
-  it('reaches a member that nobody responsible knows, with the next answered probe', async () => {
+  it('reaches a member that nobody responsible knows, with the next answered probe', LONG, async () => {
     const sim = together(60);
     // All others but one have lost sight of it.
     for (const { name, kernels } of sim.up) {
@@ -122,7 +123,7 @@ describe('broadcast()', () => {
     for (const [name, messages] of received(sim)) expect(messages, name).toEqual(name === 'n0' ? [] : ['news']);
   });
 
-  it('of any length ends at once when there is nobody to tell', async () => {
+  it('of any length ends at once when there is nobody to tell', LONG, async () => {
     const sim = together(1);
     const nobody = { delivered: 0, silent: 0, unconfirmed: 0, silentNames: [] };
     expect(await sim.cluster('n0').broadcast(new Uint8Array(16 * 1024 * 1024))).toEqual(nobody);
@@ -140,7 +141,7 @@ describe('broadcast()', () => {
     expect(sim.node('n5').messages()).toEqual([]);
   });
 
-  it('is forgotten by all in the end, also when some members got it long after the others', async () => {
+  it('is forgotten by all in the end, also when some members got it long after the others', LONG, async () => {
     const sim = together(20);
     for (const [i, ms] of [2000, 4000, 6000, 8000].entries()) sim.pause(`n${i + 1}`, ms);
     for (let i = 0; i < 100; i++) void sim.cluster('n0').broadcast('news', { ack: false });
@@ -186,13 +187,13 @@ describe('the order of broadcasts', () => {
     },
   );
 
-  it('is not kept by default, so no message waits for another one', SWEEP, async () => {
+  it('is not kept by default, so no message waits for another one', LONG_SWEEP, async () => {
     const all = await heardInTurn('none');
     expect(all.some((texts) => texts.join() !== sent.join())).toBe(true);
     for (const texts of all) expect([...texts].sort()).toEqual([...sent].sort());
   });
 
-  it('holds for long messages between short ones', async () => {
+  it('holds for long messages between short ones', LONG, async () => {
     const sim = together(20, { network: { bandwidth: 10_000 } });
     const lengths = [10, 200_000, 20, 70_000, 30];
     for (const length of lengths)
@@ -225,7 +226,7 @@ describe('the order of broadcasts', () => {
 });
 
 describe('a long broadcast', () => {
-  it.each([2000, 65_536, 65_537, 1_000_000])('of %d bytes reaches all members whole', async (length) => {
+  it.each([2000, 65_536, 65_537, 1_000_000])('of %d bytes reaches all members whole', LONG, async (length) => {
     const sim = together(30);
     const data = noise(length);
     const heard = new Map<string, Uint8Array>();
@@ -240,7 +241,7 @@ describe('a long broadcast', () => {
     for (const [name, bytes] of heard) expect(Buffer.compare(bytes, data), name).toBe(0);
   });
 
-  it('tells the sender and the receivers how far it is', async () => {
+  it('tells the sender and the receivers how far it is', LONG, async () => {
     const sim = together(10, { network: { bandwidth: 10_000 } });
     const progress: Record<string, number[]> = { n0: [], n5: [] };
     for (const name of ['n0', 'n5'])
@@ -257,7 +258,7 @@ describe('a long broadcast', () => {
     }
   });
 
-  it('survives lost packets, broken streams and members that die meanwhile', SWEEP, async () => {
+  it('survives lost packets, broken streams and members that die meanwhile', LONG_SWEEP, async () => {
     const sim = together(40, { network: { loss: 0.02, brokenStreams: 0.05, bandwidth: 10_000 } });
     const sent = sim.cluster('n0').broadcast(noise(sweep(500_000, 2_000_000)));
     sim.run(50);

@@ -4,7 +4,7 @@ import { encodeMixed, parseMixed } from '../../src/cluster/leaf/request.ts';
 import { FRAME, textField } from '../../src/layers/leaves/message.ts';
 import { type SimLeaf, Simulation } from '../../src/sim/index.ts';
 import { bytesOf, textOf } from '../../src/util/bytes.ts';
-import { LONG_SWEEP } from '../helpers/long.ts';
+import { LONG, LONG_SWEEP } from '../helpers/long.ts';
 import { sweep } from '../helpers/sweep.ts';
 
 /** Three members and two leaves. `arrivals` counts what each program has received. */
@@ -109,7 +109,7 @@ describe.each(ROUTES)('%s', (_, to, call, count) => {
   }
 
   it(`confirms ${count} calls in a row, and each arrives once`, LONG_SWEEP, () => expectEachOnce(count, 1));
-  it('confirms 100 concurrent calls, and each arrives once', () => expectEachOnce(3, 100));
+  it('confirms 100 concurrent calls, and each arrives once', LONG, () => expectEachOnce(3, 100));
 
   // Guarantee call-3
   it.each(Object.keys(FAULTS))(

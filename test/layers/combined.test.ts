@@ -2,6 +2,7 @@
 import { describe, expect, it } from 'vitest';
 import type { Simulation, SimulationOptions } from '../../src/sim/index.ts';
 import { bytesOf, textOf } from '../../src/util/bytes.ts';
+import { LONG } from '../helpers/long.ts';
 import { acquainted } from '../helpers/simulations.ts';
 
 /** Each program answers what `answer` says for its number. */
@@ -12,7 +13,7 @@ function together(count: number, answer: (i: number) => string | number, options
 }
 
 describe('ask() of all members', () => {
-  it('counts equal answers, and names some of those that gave each', async () => {
+  it('counts equal answers, and names some of those that gave each', LONG, async () => {
     const sim = together(100, (i) => (i % 50 === 7 ? 'v18' : 'v20'));
     const { answers, ...turnout } = await sim.cluster('n0').ask('version?', { combine: 'count' });
     expect(turnout).toEqual({ answered: 100, silent: 0, unable: 0, silentNames: [] });
@@ -31,7 +32,7 @@ describe('ask() of all members', () => {
     expect(result).toMatchObject({ answered: 50, sum: (49 * 50) / 4, least: 0, most: 24.5 });
   });
 
-  it('finds the members with the largest numbers', async () => {
+  it('finds the members with the largest numbers', LONG, async () => {
     const sim = together(60, (i) => String((i * 37) % 60));
     const { top } = await sim.cluster('n0').ask('free memory?', { combine: 'top', limit: 3 });
     expect(top.map(({ value }) => value)).toEqual([59, 58, 57]);

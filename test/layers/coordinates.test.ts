@@ -14,6 +14,7 @@ import type { LayerPort, MemberRef } from '../../src/protocol/layer.ts';
 import { coordinates, Simulation } from '../../src/sim/index.ts';
 import { fromHex, toHex } from '../../src/util/bytes.ts';
 import { vectors } from '../helpers/files.ts';
+import { LONG } from '../helpers/long.ts';
 
 /** Coordinates that a Serf client has computed. */
 const { coordinates: serf } = vectors('serf-coordinates') as {
@@ -41,7 +42,7 @@ function regions(): Simulation {
 }
 
 describe('coordinates', () => {
-  it('coordinates give the round trip between any two members, and the nearest ones', async () => {
+  it('coordinates give the round trip between any two members, and the nearest ones', LONG, async () => {
     const sim = regions();
     const cluster = sim.cluster('east0');
     expect(await cluster.rtt('west0', 'west1')).toBeUndefined();
@@ -55,7 +56,7 @@ describe('coordinates', () => {
     expect(near.map(({ name }) => name).sort()).toEqual(['east1', 'east2']);
   });
 
-  it('nearest() lists living members with a known distance first, and obeys the filter', async () => {
+  it('nearest() lists living members with a known distance first, and obeys the filter', LONG, async () => {
     const sim = regions();
     const cluster = sim.cluster('east0');
     sim.run(2 * MINUTE_MS);

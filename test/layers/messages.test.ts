@@ -9,6 +9,7 @@ import type { Address } from '../../src/util/address.ts';
 import { bytesOf, concatBytes } from '../../src/util/bytes.ts';
 import { MESSAGE } from '../../src/wire/constants.ts';
 import { Keyring } from '../../src/wire/keyring.ts';
+import { LONG } from '../helpers/long.ts';
 
 const KEY = bytesOf('0123456789abcdef');
 const OBSERVER: Address = { ip: Uint8Array.of(192, 0, 2, 9), port: 7946 };
@@ -59,7 +60,7 @@ describe('a message of send()', () => {
     expect(refused(observed, 'n1')).toBe(0);
   });
 
-  it('a packet with a message is dropped when somebody repeats it, at once, later, or to another member', () => {
+  it('a packet with a message is dropped when somebody repeats it, at once, later, or to another member', LONG, () => {
     const observed = new Observed();
     // n1 asks n0 for its clock.
     observed.send('n0', 'n1', 'aim');
@@ -124,7 +125,7 @@ describe('a message of send()', () => {
     expect(sim.node('n2').messages()).toEqual(['moved']);
   });
 
-  it('messages arrive although the clocks of the members run at different speeds', () => {
+  it('messages arrive although the clocks of the members run at different speeds', LONG, () => {
     const observed = new Observed(0);
     observed.sim.addNode('slow', { clockRate: 0.9 });
     observed.sim.addNode('fast', { clockRate: 1.1 });
@@ -189,7 +190,7 @@ describe('a message of send()', () => {
 });
 
 describe('messages of unknown senders', () => {
-  it('messages of unknown senders take limited room and are given up after ten seconds', () => {
+  it('messages of unknown senders take limited room and are given up after ten seconds', LONG, () => {
     const observed = new Observed(2, { tuning: { keyring: undefined } });
     const { sim } = observed;
     const envelope = (from: string, id: number): Uint8Array => {

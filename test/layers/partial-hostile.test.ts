@@ -6,6 +6,7 @@ import type { Observation } from '../../src/leaf/overlay/passive-view.ts';
 import { ANNOUNCED_MAX, GRAFTS_PER_SECOND, KEPT_BYTES_MAX, MISSING_MAX } from '../../src/leaf/overlay/plumtree.ts';
 import type { MemberRef } from '../../src/protocol/layer.ts';
 import { Prng } from '../../src/util/prng.ts';
+import { LONG } from '../helpers/long.ts';
 
 const { active, passive, steps, answerMs, heartbeatMs } = VIEW_SETTINGS;
 const memberOf = (name: string): MemberRef => ({ name, address: { ip: new Uint8Array(4), port: 0 } });
@@ -113,7 +114,7 @@ describe('a member with a partial view', () => {
     expect(sentOf('payload')).toBe(GRAFTS_PER_SECOND);
   });
 
-  it('looks only for some of half a million announced messages that do not exist, and not fast', () => {
+  it('looks only for some of half a million announced messages that do not exist, and not fast', LONG, () => {
     const friend = friends[0] as MemberRef;
     for (let i = 0; i < 8000; i++) {
       const messages = Array.from({ length: 100 }, (_, k) => ({ id: `${i}-${k}`, hops: 1, ageMs: 0 }));

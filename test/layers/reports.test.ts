@@ -3,6 +3,7 @@ import { describe, expect, it } from 'vitest';
 import type { ClusterAdmin } from '../../src/index.ts';
 import { LATENCY, type NodeOptions, Simulation, type SimulationOptions } from '../../src/sim/index.ts';
 import { STATUS } from '../../src/wire/constants.ts';
+import { LONG } from '../helpers/long.ts';
 
 function together(count: number, options: SimulationOptions = {}, node: NodeOptions = {}): Simulation {
   const sim = new Simulation({ seed: 5, profile: 'lan', ...options });
@@ -15,7 +16,7 @@ function together(count: number, options: SimulationOptions = {}, node: NodeOpti
 const admin = (sim: Simulation, name = 'n0'): ClusterAdmin => sim.cluster(name).admin;
 
 describe('agreement()', () => {
-  it('says that all members know the same ones', async () => {
+  it('says that all members know the same ones', LONG, async () => {
     const sim = together(30);
     expect(await admin(sim).agreement()).toEqual({
       asked: 29,
@@ -46,7 +47,7 @@ describe('agreement()', () => {
 });
 
 describe('spread()', () => {
-  it('tells when each member has heard of a failure, although their clocks differ', async () => {
+  it('tells when each member has heard of a failure, although their clocks differ', LONG, async () => {
     const sim = new Simulation({ seed: 6, profile: 'lan', network: { latency: { kind: 'fixed', ms: 7 } } });
     for (let i = 0; i < 20; i++) sim.addNode(`n${i}`, { clockRate: 1 + i / 10_000 });
     sim.joinAll();
@@ -66,7 +67,7 @@ describe('spread()', () => {
       expect(Math.abs(afterMs - ((heardMs.get(name) as number) - firstMs)), name).toBeLessThan(3);
   });
 
-  it('follows a test rumor, of which no program hears', async () => {
+  it('follows a test rumor, of which no program hears', LONG, async () => {
     const sim = together(50, { network: { latency: LATENCY.wan } });
     const rumor = await admin(sim).rumor();
     await sim.runAsync(100);
@@ -123,7 +124,7 @@ describe('suspicions()', () => {
 });
 
 describe('reachability()', () => {
-  it('names the members that do not answer, and has the round trips of the others', async () => {
+  it('names the members that do not answer, and has the round trips of the others', LONG, async () => {
     const sim = together(50, { network: { loss: 0.1, latency: { kind: 'fixed', ms: 10 } } });
     sim.addNode('plain', { tuning: { extensions: false } });
     sim.joinAll();
@@ -137,7 +138,7 @@ describe('reachability()', () => {
 });
 
 describe('prune()', () => {
-  it('makes failed members left ones everywhere, step by step, and tells how far it is', async () => {
+  it('makes failed members left ones everywhere, step by step, and tells how far it is', LONG, async () => {
     const sim = together(60, { tuning: { gossipToTheDeadMs: 600_000 } });
     const failed = Array.from({ length: 40 }, (_, i) => `n${i + 20}`);
     for (const name of failed) sim.crash(name);

@@ -6,6 +6,7 @@ import type { GossipEvent } from '../../src/protocol/base/types.ts';
 import { type NodeOptions, Simulation, type SimulationOptions } from '../../src/sim/index.ts';
 import { textOf } from '../../src/util/bytes.ts';
 import { Keyring } from '../../src/wire/keyring.ts';
+import { LONG } from '../helpers/long.ts';
 import { acquainted } from '../helpers/simulations.ts';
 
 function together(count: number, options: SimulationOptions = {}, node: NodeOptions = {}): Simulation {
@@ -75,7 +76,7 @@ describe('ask()', () => {
     });
   });
 
-  it('ask() sends at most two thousand questions a second, so that the answers flood nobody', () => {
+  it('ask() sends at most two thousand questions a second, so that the answers flood nobody', LONG, () => {
     const sim = acquainted(400, { seed: 3, profile: 'lan', history: 100 }, 100);
     const startMs = sim.nowMs;
     const before = sim.packetsSent;
@@ -106,7 +107,7 @@ describe('ask()', () => {
     expect(errors.get('n1')).toBe(`${REQUESTS_UNANSWERED_MAX} questions wait for this member's program`);
   });
 
-  it('keys can be rotated while the requests of programs are at their limits', async () => {
+  it('keys can be rotated while the requests of programs are at their limits', LONG, async () => {
     const sim = new Simulation({ seed: 3 });
     for (let i = 0; i < 18; i++) sim.addNode(`n${i}`, { tuning: { keyring: Keyring.create([], new Uint8Array(16)) } });
     sim.joinAll();
@@ -122,16 +123,20 @@ describe('ask()', () => {
     for (const { name } of sim.up) sim.crash(name);
   });
 
-  it('a request whose reply was lost and evicted does not run the handler again, even after minutes', async () => {
-    const sim = together(3, { profile: 'lan' });
-    let runs = 0;
-    await sim.cluster('n0').ask(['n1', 'n2'], 'first contact');
-    sim.cluster('n1').answer(({ from }) => (from === 'n0' ? ++runs : new Uint8Array(REQUEST_BYTES_MAX)));
-    sim.rule(({ from, to }) => (from === 'n1' && to === 'n0' ? 'drop' : undefined));
-    const lost = sim.cluster('n0').ask(['n1', 'n2'], 'x', { timeoutMs: 300_000 });
-    for (let i = 0; i <= REPLY_BYTES_MAX / REQUEST_BYTES_MAX; i++) await sim.cluster('n1').ask(['n1', 'n2'], 'x');
-    expect([(await lost).silent, runs]).toEqual([['n1'], 1]);
-  });
+  it(
+    'a request whose reply was lost and evicted does not run the handler again, even after minutes',
+    LONG,
+    async () => {
+      const sim = together(3, { profile: 'lan' });
+      let runs = 0;
+      await sim.cluster('n0').ask(['n1', 'n2'], 'first contact');
+      sim.cluster('n1').answer(({ from }) => (from === 'n0' ? ++runs : new Uint8Array(REQUEST_BYTES_MAX)));
+      sim.rule(({ from, to }) => (from === 'n1' && to === 'n0' ? 'drop' : undefined));
+      const lost = sim.cluster('n0').ask(['n1', 'n2'], 'x', { timeoutMs: 300_000 });
+      for (let i = 0; i <= REPLY_BYTES_MAX / REQUEST_BYTES_MAX; i++) await sim.cluster('n1').ask(['n1', 'n2'], 'x');
+      expect([(await lost).silent, runs]).toEqual([['n1'], 1]);
+    },
+  );
 
   it('ask() refuses a name of Object.prototype as `combine`', async () => {
     const call = together(1)

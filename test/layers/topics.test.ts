@@ -72,7 +72,7 @@ describe('topics', () => {
     expect(await first.ask('four', { topic: 'a', combine: 'sum' })).toMatchObject({ sum: 4, unable: 2 });
   });
 
-  it('ordered broadcasts arrive once and in order under loss, and bypass members without topics', async () => {
+  it('ordered broadcasts arrive once and in order under loss, and bypass members without topics', LONG, async () => {
     const { sim, first, heard } = await together(20, 10, { network: { loss: 0.05 } });
     const texts = Array.from({ length: 30 }, (_, i) => `${i}`);
     const deliveries = await Promise.all(texts.map((text) => first.broadcast(text, { topic: 'a', order: 'sender' })));
@@ -85,7 +85,7 @@ describe('topics', () => {
     expect(heard.filter((line) => line.startsWith('old'))).toEqual([]);
   });
 
-  it('a member that joins a busy sender gets ordered broadcasts after 1 s, and then without gaps', async () => {
+  it('a member that joins a busy sender gets ordered broadcasts after 1 s, and then without gaps', LONG, async () => {
     const { sim, first } = await together(3, 0, { profile: 'fast' });
     const late = sim.cluster(sim.addNode('late').name);
     const numbers: number[] = [];

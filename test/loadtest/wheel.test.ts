@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { WHEEL_SPAN_MS, Wheel } from '../../src/loadtest/wheel.ts';
 import { Prng } from '../../src/util/prng.ts';
+import { LONG } from '../helpers/long.ts';
 
 /** Takes everything that is due, with the time at which it was due. */
 function taken(wheel: Wheel<string>, nowMs: number): string[] {
@@ -53,7 +54,7 @@ describe('the timer wheel', () => {
     expect(taken(wheel, 20_000)).toEqual(['first@0', `second@${dueMs}`]);
   });
 
-  it('the timer wheel agrees with a sorted list', () => {
+  it('the timer wheel agrees with a sorted list', LONG, () => {
     const prng = new Prng(5);
     const wheel = new Wheel<number>(0);
     const waiting: number[] = [];

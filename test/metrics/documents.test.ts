@@ -8,6 +8,7 @@ import { metricsRoutes } from '../../src/agent/metrics/routes.ts';
 import { Simulation } from '../../src/sim/index.ts';
 import { fakeContext } from '../agent/fake-context.ts';
 import { readText } from '../helpers/files.ts';
+import { LONG } from '../helpers/long.ts';
 
 const namesIn = (text: string): Set<string> => new Set(text.match(/\b(?:hearsay|process)_[a-z_]+\b/g));
 
@@ -43,7 +44,7 @@ test('each alert fires in a scenario that promtool runs', () => {
   );
 });
 
-test('the program of docs/metrics.md serves the metrics of its node', async () => {
+test('the program of docs/metrics.md serves the metrics of its node', LONG, async () => {
   const [, program = ''] = /```js\n(.*?)```/s.exec(readText('docs/metrics.md')) ?? [];
   const folder = new Folder();
   try {

@@ -3,6 +3,7 @@ import { metricsText } from '../../src/metrics/index.ts';
 import { MAPS_MAX } from '../../src/metrics/maps.ts';
 import { histogram } from '../../src/metrics/metric.ts';
 import { metricsToText } from '../../src/metrics/text.ts';
+import { LONG } from '../helpers/long.ts';
 import { joined } from '../helpers/simulations.ts';
 
 /** Values by name and labels, as a scraper reads them. */
@@ -56,7 +57,7 @@ test('the metrics of a map say how large it is, and reach 1 where writes fail', 
   expect(() => replica.set('f', '')).toThrow('records: expected at most 4');
 });
 
-test('among too many maps, the fullest have metrics', async () => {
+test('among too many maps, the fullest have metrics', LONG, async () => {
   const cluster = joined(1, { seed: 3 }, 0).cluster('n0');
   for (let i = 0; i < MAPS_MAX; i++) cluster.map(`tenant-${i}`);
   cluster.map('last').set('a', '');

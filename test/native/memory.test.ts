@@ -6,6 +6,7 @@ import { DELTA } from '../../src/kernels/layout.ts';
 import { NativeInterner } from '../../src/kernels/native/interner.ts';
 import { loadNative } from '../../src/kernels/native.ts';
 import { bytesOf, textOf } from '../../src/util/bytes.ts';
+import { LONG } from '../helpers/long.ts';
 import { alive, writeRecords } from '../kernels/member-table.fixtures.ts';
 
 // vitest.config.ts starts the worker of this file with --expose-gc.
@@ -47,7 +48,7 @@ describe.runIf(loadNative().addon)('memory of arenas and handles', () => {
     expect(textOf(new NativeInterner(arena).bytes(id))).toBe('stays');
   });
 
-  test('an arena stays valid while only a native handle refers to it', async () => {
+  test('an arena stays valid while only a native handle refers to it', LONG, async () => {
     // Only the handle: a native class without the views of its wrapper.
     const addon = loadNative().addon as unknown as {
       Interner: new (arena: Uint8Array) => { intern(bytes: Uint8Array): number; lookup(bytes: Uint8Array): number };
@@ -63,7 +64,7 @@ describe.runIf(loadNative().addon)('memory of arenas and handles', () => {
     expect(handle.lookup(bytesOf('kept alive'))).toBe(id);
   });
 
-  test('a member table keeps its interners alive', async () => {
+  test('a member table keeps its interners alive', LONG, async () => {
     // Only handles: nothing but the table's handle refers to names and profiles.
     const addon = loadNative().addon as unknown as Record<
       'Interner' | 'MemberTable',
@@ -127,7 +128,7 @@ describe.runIf(loadNative().addon)('memory of arenas and handles', () => {
     expect(interner.intern(bytesOf('still here'))).toBe(1);
   });
 
-  test('memory is freed when both the handle and the arena are gone', async () => {
+  test('memory is freed when both the handle and the arena are gone', LONG, async () => {
     const before = process.memoryUsage().arrayBuffers;
     for (let i = 0; i < 200; i++) {
       new NativeInterner(createInternerArena({ capacity: 64, heapBytes: 1 << 20 })).intern(bytesOf('x'));

@@ -2,6 +2,7 @@ import { describe, expect, test } from 'vitest';
 import { chooseBackend } from '../../src/kernels/backend.ts';
 import { ARENA_MAGIC, HEADER, KERNEL_ID, LAYOUT_VERSION } from '../../src/kernels/layout.ts';
 import { loadNative, type NativeAddon } from '../../src/kernels/native.ts';
+import { LONG } from '../helpers/long.ts';
 
 type Class = { new (...args: unknown[]): object; prototype: Record<string, (...args: unknown[]) => unknown> };
 
@@ -82,7 +83,7 @@ describe.runIf(addon)('wrong use of native classes', () => {
     },
   );
 
-  test('wrong arguments of every native method give an error or a status, and the arena stays intact', () => {
+  test('wrong arguments of every native method give an error or a status, and the arena stays intact', LONG, () => {
     for (const [name, handle] of handles()) {
       const { prototype } = addon[name] as Class;
       for (const method of Object.getOwnPropertyNames(prototype).filter((key) => key !== 'constructor')) {

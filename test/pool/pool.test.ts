@@ -38,6 +38,7 @@ function started(pool: JobPool): JobPool {
 describe('the job pool', () => {
   it.each(BACKENDS)(
     'the job pool packs and opens messages on its own thread with the same result (%s)',
+    LONG,
     async (backend) => {
       const pool = started(new JobPool());
       expect(Buffer.compare(await pool.pack(backend, packJob), packed)).toBe(0);

@@ -5,6 +5,7 @@ import { lan } from '../../src/protocol/base/config.ts';
 import { GossipEngine } from '../../src/protocol/engine.ts';
 import { type Address, parseIp } from '../../src/util/address.ts';
 import { toHex } from '../../src/util/bytes.ts';
+import { LONG } from '../helpers/long.ts';
 import { aliveBytes, deadBytes, pingBytes, suspectBytes, userBytes } from '../helpers/messages.ts';
 import { formed, Group, type TestNode, text } from '../helpers/pair.ts';
 import { compound } from '../kernels/packet-codec.fixtures.ts';
@@ -92,7 +93,7 @@ describe('many packets in one turn', () => {
 });
 
 describe('the member table that readers share', () => {
-  it('the sequence word of the shared table is even after every turn, also after it has grown', () => {
+  it('the sequence word of the shared table is even after every turn, also after it has grown', LONG, () => {
     const { group, nodes } = formed(80);
     group.crash('n3');
     group.run(40_000);

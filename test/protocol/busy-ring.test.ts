@@ -5,6 +5,7 @@ import { bytesOf } from '../../src/util/bytes.ts';
 import { ringPosition } from '../../src/util/ring.ts';
 import { STATUS } from '../../src/wire/constants.ts';
 import { encodeAlive, encodeDead } from '../../src/wire/messages.ts';
+import { LONG } from '../helpers/long.ts';
 
 /** Only the ring finds failures here. `watcher` watches `watched`. */
 function ring(count: number, tuning: SimulationOptions['tuning'] = {}) {
@@ -53,7 +54,7 @@ describe('a crash is found in time', () => {
   });
 });
 
-it('each of many deaths is counted, logged with its accuser and reported', () => {
+it('each of many deaths is counted, logged with its accuser and reported', LONG, () => {
   const { sim, names } = ring(300, { gossipIntervalMs: 0 });
   sim.run(3000);
   const crashed = names.filter((name, i) => i % 30 === 1 && !sim.node(name).engine.isLeader);
@@ -70,7 +71,7 @@ it('each of many deaths is counted, logged with its accuser and reported', () =>
   }
 });
 
-it('members that have only heard of a suspicion do not all tell the leaders of its end', () => {
+it('members that have only heard of a suspicion do not all tell the leaders of its end', LONG, () => {
   // The ring is too slow here. A suspicion after an ordinary probe is told to others.
   const { sim, watcher, watched, isKnown } = ring(200, { ringIntervalMs: 60_000 });
   sim.run(3000);
@@ -109,7 +110,7 @@ it('a member stays dead when its second death overtakes the update about its ret
   for (const { engine } of sim.up) expect(engine.stats.memberEvents.dead).toBe(1);
 });
 
-it('votes that are merely late cause no more questions, and the death is still confirmed', () => {
+it('votes that are merely late cause no more questions, and the death is still confirmed', LONG, () => {
   const asked = [0, 400].map((delayMs) => {
     const { sim, watcher, watched, isKnown } = ring(200);
     sim.run(3000);

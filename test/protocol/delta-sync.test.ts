@@ -18,7 +18,7 @@ import {
   SYNC_PART,
   type SyncMessage,
 } from '../../src/wire/sync-message.ts';
-import { LONG } from '../helpers/long.ts';
+import { LONG, LONG_SWEEP } from '../helpers/long.ts';
 import { Group, single, type TestNode } from '../helpers/pair.ts';
 import { SWEEP, seedsTo, sweep } from '../helpers/sweep.ts';
 import { encodePushPull, nodeState } from '../wire/push-pull.ts';
@@ -106,7 +106,7 @@ const sum = (sizes: readonly number[]): number => sizes.reduce((total, size) => 
 
 // The short form has one backend. A test below compares the two.
 describe.each(sweep(BACKENDS.slice(-1), BACKENDS))('delta push-pull, %s', SWEEP, (backend) => {
-  test('tables of 10,000 members that differ in ten cost at most 4 KiB and 3 messages to align', () => {
+  test('tables of 10,000 members that differ in ten cost at most 4 KiB and 3 messages to align', LONG, () => {
     const all = ghosts(10_000);
     const { group, a, b } = two(
       backend,
@@ -134,6 +134,7 @@ describe.each(sweep(BACKENDS.slice(-1), BACKENDS))('delta push-pull, %s', SWEEP,
     ['the acceptor', 3000, 0],
   ])(
     'when %s knows no members, a delta exchange costs less than a full one, and both sides end equal',
+    LONG,
     (_, left, right) => {
       const { group, a, b } = two(backend, ghosts(left), ghosts(right));
       const sizes = exchange(group, a, b);
@@ -203,7 +204,7 @@ describe.each(sweep(BACKENDS.slice(-1), BACKENDS))('delta push-pull, %s', SWEEP,
     expect(new Set(keys).size).toBe(1);
   });
 
-  test('a change during an exchange is neither lost nor undone', SWEEP, () => {
+  test('a change during an exchange is neither lost nor undone', LONG_SWEEP, () => {
     const prng = new Prng(4);
     for (let round = 0; round < sweep(10, 30); round++) {
       const all = ghosts(200);
@@ -285,7 +286,7 @@ describe.each(sweep(BACKENDS.slice(-1), BACKENDS))('delta push-pull, %s', SWEEP,
     expect(view(a)).toEqual(view(b));
   });
 
-  test('a damaged sync message is refused whole or does no harm', () => {
+  test('a damaged sync message is refused whole or does no harm', LONG, () => {
     const all = ghosts(120);
     const { group, a, b } = two(backend, all, [...all.slice(20), ...ghosts(5, 300)]);
     const captured: Uint8Array[] = [];
@@ -342,7 +343,7 @@ describe.each(BACKENDS)('limits of sync messages, %s', (backend) => {
     expect(Math.max(...steps)).toBeLessThan(400);
   });
 
-  test('new members, which cost only their event, are merged 4,096 a turn', () => {
+  test('new members, which cost only their event, are merged 4,096 a turn', LONG, () => {
     const group = new Group({ backend });
     const { engine } = group.add('c', QUIET);
     const steps = turnsOf(group, engine, allRows(6000), () => engine.memberCount);
@@ -350,7 +351,7 @@ describe.each(BACKENDS)('limits of sync messages, %s', (backend) => {
     expect(Math.max(...steps)).toBeLessThanOrEqual(4096);
   });
 
-  test('when nobody listens to joins, a turn learns of a thousand members', () => {
+  test('when nobody listens to joins, a turn learns of a thousand members', LONG, () => {
     const message = encodeSync(allRows(3000));
     const group = new Group({ backend });
     const { engine } = group.add('c', { ...QUIET, memberEvents: [] });
@@ -386,7 +387,7 @@ describe.each(BACKENDS)('limits of sync messages, %s', (backend) => {
 describe('delta push-pull in a cluster', () => {
   test.each(seedsTo(sweep(1, 3)))(
     'all tables agree after loss, reordering and a partition (seed %d)',
-    SWEEP,
+    LONG_SWEEP,
     (seed) => {
       const group = new Group({ backend: BACKENDS[seed % BACKENDS.length] as BackendName, seed, loss: 0.2 });
       const nodes = group.addMany(24, { deltaSync: true, pushPullIntervalMs: 3000 });
@@ -415,7 +416,7 @@ describe('delta push-pull in a cluster', () => {
     },
   );
 
-  test('members with delta sync, without it, and plain memberlist members agree', () => {
+  test('members with delta sync, without it, and plain memberlist members agree', LONG, () => {
     const group = new Group({ seed: 5 });
     const nodes = Array.from({ length: 12 }, (_, i) =>
       group.add(`n${i}`, { deltaSync: i % 3 !== 1, extensions: i % 3 !== 2, pushPullIntervalMs: 2000 }),
@@ -454,7 +455,7 @@ describe('sync messages', () => {
   });
 });
 
-test('names of a large table are hashed in one turn, and compared in a later one', () => {
+test('names of a large table are hashed in one turn, and compared in a later one', LONG, () => {
   const { group, a: node } = single(QUIET, { backend: 'js' });
   tell(group, node, ghosts(17_000));
   const hash = vi.spyOn(JsDigest.prototype, 'hashTable');
@@ -468,19 +469,23 @@ test('names of a large table are hashed in one turn, and compared in a later one
   expect(turns.slice(0, 6)).toEqual([...Array(5).fill('1 0'), '0 1']);
 });
 
-test('a member with a large table opens an exchange in several turns, also when another one comes between', () => {
-  const group = new Group({ backend: 'js' });
-  const [a, b] = [group.add('a', QUIET), group.add('b', QUIET)];
-  group.joinAll();
-  for (const node of [a, b]) tell(group, node, ghosts(17_000));
-  const hash = vi.spyOn(JsDigest.prototype, 'hashTable');
-  group.act(a, (engine, now) => [engine.exchange(now, 'b'), engine.exchange(now, 'b')]);
-  group.run(1000);
-  // Both sides take the same steps for each exchange, and never hash the whole table anew.
-  const steps = [2048, 4096, 8192, 16_384, 24_576].flatMap((rows) => Array(4).fill(rows));
-  expect(hash.mock.calls.map(([, rows]) => rows).sort()).toEqual(steps.sort());
-  expect(b.engine.stats.syncsEqual).toBe(2);
-});
+test(
+  'a member with a large table opens an exchange in several turns, also when another one comes between',
+  LONG,
+  () => {
+    const group = new Group({ backend: 'js' });
+    const [a, b] = [group.add('a', QUIET), group.add('b', QUIET)];
+    group.joinAll();
+    for (const node of [a, b]) tell(group, node, ghosts(17_000));
+    const hash = vi.spyOn(JsDigest.prototype, 'hashTable');
+    group.act(a, (engine, now) => [engine.exchange(now, 'b'), engine.exchange(now, 'b')]);
+    group.run(1000);
+    // Both sides take the same steps for each exchange, and never hash the whole table anew.
+    const steps = [2048, 4096, 8192, 16_384, 24_576].flatMap((rows) => Array(4).fill(rows));
+    expect(hash.mock.calls.map(([, rows]) => rows).sort()).toEqual(steps.sort());
+    expect(b.engine.stats.syncsEqual).toBe(2);
+  },
+);
 
 function opening(): Uint8Array {
   const key = Uint32Array.of(1, 2, 3, 4);

@@ -7,9 +7,10 @@ import { rejectAt, stopProxy } from '../../src/sim/network/middleboxes.ts';
 import { atOnce } from '../../src/util/sliced-task.ts';
 import { encodeCompound } from '../../src/wire/compound.ts';
 import { EVIDENCE, STATUS } from '../../src/wire/constants.ts';
+import { LONG, LONG_SWEEP } from '../helpers/long.ts';
 import { deadBytes, suspectBytes } from '../helpers/messages.ts';
 import { acquainted } from '../helpers/simulations.ts';
-import { SWEEP, sweep } from '../helpers/sweep.ts';
+import { sweep } from '../helpers/sweep.ts';
 
 const cluster = (count, options = {}) => acquainted(count, { seed: 5, history: 0, ...options }, 10_000);
 
@@ -45,7 +46,7 @@ describe.each(['fast', 'lan'])('a dead declaration in %s', (profile) => {
   });
 });
 
-it('a flood of accusations causes a bounded number of pings at a time', () => {
+it('a flood of accusations causes a bounded number of pings at a time', LONG, () => {
   const sim = cluster(100);
   const before = sim.packetsSent;
   for (let i = 2; i < 100; i++) accuse(sim, `n${i}`);
@@ -54,7 +55,7 @@ it('a flood of accusations causes a bounded number of pings at a time', () => {
   expect(deaths(sim)).toBe(0);
 });
 
-it('a rack that reaches all but one member does not get it declared dead for the others', () => {
+it('a rack that reaches all but one member does not get it declared dead for the others', LONG, () => {
   for (let seed = 1; seed <= 8; seed++) {
     const sim = cluster(12, { seed, tuning: { indirectChecks: 1 } });
     const rack = new Set([watcherOf(sim, 'n0').name, 'n1', 'n2', 'n3', 'n4']);
@@ -65,7 +66,7 @@ it('a rack that reaches all but one member does not get it declared dead for the
   }
 });
 
-it.each([500, 600, 700, 800])('members that are busy for 150 ms when a cut of %i ms ends survive', (cutMs) => {
+it.each([500, 600, 700, 800])('members that are busy for 150 ms when a cut of %i ms ends survive', LONG, (cutMs) => {
   const sim = cluster(30);
   const names = sim.up.map(({ name }) => name);
   const lift = sim.partition(names.slice(0, 10));
@@ -98,7 +99,7 @@ describe('after a rack has returned', () => {
     return sim.until(() => sim.node('n39').member(name).status === STATUS.dead, 5000);
   }
 
-  it('a member that is busy for a second is not declared dead', () => {
+  it('a member that is busy for a second is not declared dead', LONG, () => {
     const sim = healed(10);
     const before = deaths(sim);
     sim.pause('n20', 1000);
@@ -106,20 +107,20 @@ describe('after a rack has returned', () => {
     expect(deaths(sim)).toBe(before);
   });
 
-  it('a silent failure is known within two seconds, and ten seconds later within one', () => {
+  it('a silent failure is known within two seconds, and ten seconds later within one', LONG, () => {
     const sim = healed(10);
     expect(detectionMs(sim, 'n20')).toBeLessThan(2000);
     sim.run(10_000);
     expect(detectionMs(sim, 'n21')).toBeLessThan(1000);
   });
 
-  it('detection is as fast as ever if the rack was a single member', () => {
+  it('detection is as fast as ever if the rack was a single member', LONG, () => {
     expect(detectionMs(healed(1), 'n20')).toBeLessThan(1000);
   });
 });
 
 describe('repair', () => {
-  it('one death costs each member fewer than four packets', () => {
+  it('one death costs each member fewer than four packets', LONG, () => {
     const sim = cluster(200);
     const sentIn = (ms) => {
       const before = sim.packetsSent;
@@ -132,7 +133,7 @@ describe('repair', () => {
     expect(sim.isConverged()).toBe(true);
   });
 
-  it('the changes between two heartbeats share a timer', () => {
+  it('the changes between two heartbeats share a timer', LONG, () => {
     const sim = cluster(20);
     const ticks = vi.spyOn(RingRepair.prototype, 'tick');
     onTestFinished(() => ticks.mockRestore());
@@ -145,7 +146,7 @@ describe('repair', () => {
     expect(sim.isConverged()).toBe(true);
   });
 
-  it('deaths reach all members within 1.5 s at 5 % loss, without gossip', () => {
+  it('deaths reach all members within 1.5 s at 5 % loss, without gossip', LONG, () => {
     const sim = cluster(200, { network: { loss: 0.05 }, tuning: { gossipIntervalMs: 0 } });
     for (const name of ['n1', 'n2', 'n3']) {
       sim.crash(name);
@@ -156,7 +157,7 @@ describe('repair', () => {
 
   it.each(sweep([100], [100, 200]))(
     'half of %i members are known to be dead within 1.6 s, also where TCP is blocked',
-    SWEEP,
+    LONG_SWEEP,
     (count) => {
       const sim = cluster(count);
       sim.rule(({ kind }) => (kind === 'stream' ? 'drop' : undefined));
@@ -282,7 +283,7 @@ it.each([1, 2, 3])('two sites 300 ms apart without a zone do not flap, and know 
   for (const { engine } of sim.up) expect(engine.distantMember).toBeUndefined();
 });
 
-it('a suspicion that arrives among real deaths gets its own check', () => {
+it('a suspicion that arrives among real deaths gets its own check', LONG, () => {
   for (let seed = 1; seed <= 4; seed++) {
     const sim = cluster(60, { seed, tuning: { probeIntervalMs: 0, ringIntervalMs: 60_000 } });
     const crashed = Array.from({ length: 25 }, (_, i) => `n${30 + i}`);

@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { STATUS } from '../../src/wire/constants.ts';
+import { LONG } from '../helpers/long.ts';
 import { Group, pair, single, text } from '../helpers/pair.ts';
 
 describe('joining', () => {
@@ -30,7 +31,7 @@ describe('joining', () => {
 });
 
 describe('failure detection', () => {
-  it('two live members never suspect each other within an hour', () => {
+  it('two live members never suspect each other within an hour', LONG, () => {
     const { group, a, b } = pair();
     group.run(3_600_000);
     expect([a.status('b'), b.status('a')]).toEqual([STATUS.alive, STATUS.alive]);

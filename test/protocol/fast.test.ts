@@ -85,7 +85,7 @@ describe('heartbeats', () => {
     return { group, decoded: () => calls };
   }
 
-  it.each(['n2', 'n3', 'n5', 'n6'])('repeated copies of the heartbeats of %s do not hide its death', (name) => {
+  it.each(['n2', 'n3', 'n5', 'n6'])('repeated copies of the heartbeats of %s do not hide its death', LONG, (name) => {
     const { group } = formed(8, {}, { preset: fast, trace: true });
     // When idle, there are few random probes, which could find it by chance.
     group.run(12_000);
@@ -108,7 +108,7 @@ describe('heartbeats', () => {
     expect(group.nowMs - deadMs).toBeLessThan(6000);
   });
 
-  it('a member whose inbox drops packets stays alive because it answers over TCP', () => {
+  it('a member whose inbox drops packets stays alive because it answers over TCP', LONG, () => {
     const { group } = formed(8, {}, { preset: fast });
     group.run(5000);
     group.rule(({ to, via }) => (to === 'n3' && via === 'packet' ? 'drop' : undefined));
@@ -170,14 +170,14 @@ describe('the fast profile', () => {
     expect(declarations.at(-1)).toBeLessThan(n > 3 ? 1000 : 1100);
   });
 
-  it('all members know of three crashes within a second (99th percentile)', SWEEP, () => {
+  it('all members know of three crashes within a second (99th percentile)', LONG_SWEEP, () => {
     const count = sweep(100, 300);
     const declarations = kill(cluster(count), ['n7', 'n8', 'n9']);
     expect(declarations).toHaveLength(3 * (count - 3));
     expect(at(declarations, 0.99)).toBeLessThan(1000);
   });
 
-  it('a cluster agrees again after half of its members were killed at once', SWEEP, () => {
+  it('a cluster agrees again after half of its members were killed at once', LONG_SWEEP, () => {
     const half = sweep(30, 100);
     const sim = cluster(2 * half);
     const checker = FalsePositiveChecker.of(sim);
@@ -196,7 +196,7 @@ describe('the fast profile', () => {
     expect(sim.isConverged()).toBe(true);
   });
 
-  it('a process that stops for 200 ms now and then is not declared dead', () => {
+  it('a process that stops for 200 ms now and then is not declared dead', LONG, () => {
     const sim = cluster(50);
     sim.check(FalsePositiveChecker.of(sim, 0));
     for (let i = 0; i < 120; i++) {
@@ -206,7 +206,7 @@ describe('the fast profile', () => {
     expect(sim.isConverged()).toBe(true);
   });
 
-  it('half of the processes stop for 300 ms each second, and nobody has to refute anything', () => {
+  it('half of the processes stop for 300 ms each second, and nobody has to refute anything', LONG, () => {
     const sim = cluster(40);
     const sent = sim.packetsSent;
     for (let s = 0; s < 10; s++) {
@@ -270,7 +270,7 @@ describe('the fast profile', () => {
     }
   });
 
-  it('the traffic per member is the same at every cluster size and well below 2 KB per second', () => {
+  it('the traffic per member is the same at every cluster size and well below 2 KB per second', LONG, () => {
     const rates = [20, 200].map((n) => {
       const sim = cluster(n);
       const before = sim.bytesSent;
@@ -281,7 +281,7 @@ describe('the fast profile', () => {
     expect(Math.abs((rates[1] as number) / (rates[0] as number) - 1)).toBeLessThan(0.1);
   });
 
-  it('fast members and others judge each other with the slower timing of lan', () => {
+  it('fast members and others judge each other with the slower timing of lan', LONG, () => {
     const deathOf = (victim: string, profiles: 'mixed' | 'lan'): number => {
       const sim = new Simulation({ seed: 5, profile: profiles === 'lan' ? 'lan' : 'fast', history: 100 });
       for (let i = 0; i < 20; i++) {
@@ -315,7 +315,7 @@ describe('the fast profile', () => {
     expect(declarations[0]).toBeGreaterThan(4000);
   });
 
-  it('a member whose own network is cut accuses nobody and raises its health score', () => {
+  it('a member whose own network is cut accuses nobody and raises its health score', LONG, () => {
     const sim = cluster(30);
     sim.partition(['n4']);
     sim.run(3000);
@@ -325,16 +325,20 @@ describe('the fast profile', () => {
     expect(engine.healthScore).toBeGreaterThan(0);
   });
 
-  it('a member that has heard nothing at all for some seconds accuses the others, so that it sees them go', () => {
-    const sim = cluster(30);
-    sim.partition(['n4']);
-    const { engine } = sim.node('n4');
-    sim.run(4000);
-    expect(engine.stats.probesFailed).toBe(0);
-    sim.run(56_000);
-    expect(engine.stats.probesFailed).toBeGreaterThan(0);
-    expect(engine.members().filter(({ status }) => status === STATUS.dead).length).toBeGreaterThan(0);
-  });
+  it(
+    'a member that has heard nothing at all for some seconds accuses the others, so that it sees them go',
+    LONG,
+    () => {
+      const sim = cluster(30);
+      sim.partition(['n4']);
+      const { engine } = sim.node('n4');
+      sim.run(4000);
+      expect(engine.stats.probesFailed).toBe(0);
+      sim.run(56_000);
+      expect(engine.stats.probesFailed).toBeGreaterThan(0);
+      expect(engine.members().filter(({ status }) => status === STATUS.dead).length).toBeGreaterThan(0);
+    },
+  );
 
   it('the last of three members sees the other two die although nobody is left to send a nack', () => {
     const sim = cluster(3);
@@ -361,7 +365,7 @@ describe('the fast profile', () => {
     expect(accused).toBeLessThan(doubted / 1.5);
   });
 
-  it.runIf(hasNativeClass('MemberTable'))('both backends send the same packets in the fast profile', () => {
+  it.runIf(hasNativeClass('MemberTable'))('both backends send the same packets in the fast profile', LONG, () => {
     const [native, js] = (['native', 'js'] as const).map((backend) => {
       const lines: string[] = [];
       const sim = cluster(40, { backend, network: { loss: 0.05 }, trace: (line) => lines.push(line) });

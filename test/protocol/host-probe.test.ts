@@ -2,6 +2,7 @@
 import { expect, it } from 'vitest';
 import { Simulation } from '../../src/sim/index.ts';
 import { STATUS } from '../../src/wire/constants.ts';
+import { LONG } from '../helpers/long.ts';
 
 /** Lets half of the members fall silent, and returns the share of their deaths that the others have checked. */
 function checkedShare(silence: (sim: Simulation, name: string) => void, isProxied = false) {
@@ -36,7 +37,7 @@ it('a connection that a proxy has accepted proves nothing', () => {
   expect(checkedShare(pause, true)).toBe(1);
 });
 
-it('neither does one of an accuser that gets its votes late', () => {
+it('neither does one of an accuser that gets its votes late', LONG, () => {
   const pauseAndDelay = (sim: Simulation, name: string) => {
     pause(sim, name);
     if (name === 'n0') sim.rule(({ kind }) => (kind === 'packet' ? { delayMs: 50 } : undefined));

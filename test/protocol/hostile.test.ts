@@ -40,7 +40,7 @@ describe('packets', () => {
     expect(nodes.map((node) => node.story())).toEqual(stories);
   });
 
-  it('packets of random bytes never throw, and rejected ones are counted', () => {
+  it('packets of random bytes never throw, and rejected ones are counted', LONG, () => {
     const { group, a } = pair({}, { compression: false });
     const prng = new Prng(42);
     for (let i = 0; i < 20_000; i++) {
@@ -53,7 +53,7 @@ describe('packets', () => {
     expect(a.status('b')).toBe(STATUS.alive);
   });
 
-  it('real packets with random changes never throw and never damage the member table', () => {
+  it('real packets with random changes never throw and never damage the member table', LONG, () => {
     const layers = vectors('memberlist-messages') as object;
     const samples = [...JSON.stringify(layers).matchAll(/"([0-9a-f]{16,600})"/g)].map((match) =>
       fromHex(match[1] as string),
@@ -86,7 +86,7 @@ describe('packets', () => {
     expect([a.status('x'), a.engine.stats.skippedParts]).toEqual([STATUS.alive, 1]);
   });
 
-  it('packets with ever new names fill the member table up to its limit and no further', () => {
+  it('packets with ever new names fill the member table up to its limit and no further', LONG, () => {
     const { group, a } = single({ membersMax: 500, probeIntervalMs: 0 });
     for (let i = 0; i < 3000; i++) group.inject(a.address, a, alive(`ghost ${i}`, 1));
     expect([a.engine.memberCount, a.engine.stats.refusedByMembersMax]).toEqual([500, 2501]);
@@ -101,7 +101,7 @@ describe('packets', () => {
     expect(steps.mock.calls.length).toBeLessThan(16);
   });
 
-  it('the search for leaders does not read the names of members that cannot lead', () => {
+  it('the search for leaders does not read the names of members that cannot lead', LONG, () => {
     const { group, a } = single({}, { preset: fast });
     for (let i = 0; i < 3000; i++) group.inject(a.address, a, alive(`ghost ${i}`, 1));
     const reads = vi.spyOn(a.kernels.names, 'bytes');
@@ -110,7 +110,7 @@ describe('packets', () => {
     expect(reads.mock.calls.length).toBeLessThan(1000);
   });
 
-  it('at most 64 members with colliding names or metadata are taken, and the rest uses no memory', () => {
+  it('at most 64 members with colliding names or metadata are taken, and the rest uses no memory', LONG, () => {
     const { group, a } = single({ probeIntervalMs: 0 });
     const strings = collidingStrings(1000);
     for (const name of strings) group.inject(a.address, a, alive(name, 1));
@@ -133,7 +133,7 @@ describe('packets', () => {
     expect(a.engine.stats.refusedByMembersMax).toBe(100 - known.length);
   });
 
-  it('metadata that changes through every size needs no more memory than its largest value', () => {
+  it('metadata that changes through every size needs no more memory than its largest value', LONG, () => {
     const { group, a } = single({ probeIntervalMs: 0, gossipIntervalMs: 0 });
     const members = 200;
     for (let size = 16; size <= 512; size += 16) {
@@ -143,7 +143,7 @@ describe('packets', () => {
     expect(a.kernels.profiles.u32[INTERNER.heapBytes >>> 2]).toBeLessThanOrEqual(4 * members * (512 + 32));
   });
 
-  it('endless broadcasts leave the queue and the memory of ids bounded', () => {
+  it('endless broadcasts leave the queue and the memory of ids bounded', LONG, () => {
     const { group, a } = pair({}, { compression: false, seenRumorsMax: 100 });
     for (let i = 0; i < 5000; i++) {
       const rumor = Uint8Array.of(200, 0, 0, 0, 0, 0, 0, i >> 8, i & 255, 1, 0x78, ...new Array<number>(500).fill(1));

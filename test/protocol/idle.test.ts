@@ -6,8 +6,9 @@ import { coordinates, Simulation } from '../../src/sim/index.ts';
 import { bytesOf } from '../../src/util/bytes.ts';
 import { ringPosition } from '../../src/util/ring.ts';
 import { STATUS } from '../../src/wire/constants.ts';
+import { LONG, LONG_SWEEP } from '../helpers/long.ts';
 import { sum } from '../helpers/simulations.ts';
-import { SWEEP, sweep } from '../helpers/sweep.ts';
+import { sweep } from '../helpers/sweep.ts';
 
 /** Members about which nobody has had an update for some seconds. */
 function calm(n: number, seed = 1, lanNames: readonly string[] = []): Simulation {
@@ -27,7 +28,7 @@ function rate(sim: Simulation, counter: 'probesSent' | 'packetsSent', ms: number
 }
 
 describe('a calm cluster', () => {
-  it('a member sends fewer than five packets in a second, and stays idle after a failure', () => {
+  it('a member sends fewer than five packets in a second, and stays idle after a failure', LONG, () => {
     const sim = calm(40);
     expect(rate(sim, 'packetsSent', 16_000)).toBeLessThan(5);
     sim.crash('n7');
@@ -37,7 +38,7 @@ describe('a calm cluster', () => {
     expect(rate(sim, 'probesSent', 16_000)).toBeLessThan(0.5);
   });
 
-  it('a dead member is found within seconds when its predecessor on the ring is deaf', SWEEP, () => {
+  it('a dead member is found within seconds when its predecessor on the ring is deaf', LONG_SWEEP, () => {
     const names = Array.from({ length: 100 }, (_, i) => `n${i}`);
     const ring = names.sort((a, b) => ringPosition(bytesOf(a)) - ringPosition(bytesOf(b)));
     for (let seed = 1; seed <= sweep(2, 6); seed++) {
@@ -59,7 +60,7 @@ describe('a calm cluster', () => {
     expect(rate(sim, 'probesSent', 16_000)).toBeLessThan(0.5);
   });
 
-  it('members become idle before they have probed all others, and fetch coordinates when asked', async () => {
+  it('members become idle before they have probed all others, and fetch coordinates when asked', LONG, async () => {
     const sim = new Simulation({ seed: 1, profile: 'fast', history: 0, layers: [{ kind: coordinates }] });
     sim.addNodes(80, 'n');
     sim.acquaint();
@@ -69,7 +70,7 @@ describe('a calm cluster', () => {
     for (let i = 2; i < 80; i++) expect(await sim.cluster('n1').rtt(`n${i}`)).toBeLessThan(5);
   });
 
-  it('members rest when their coordinates have settled, and still measure the way to a newcomer', async () => {
+  it('members rest when their coordinates have settled, and still measure the way to a newcomer', LONG, async () => {
     const sim = new Simulation({ seed: 1, profile: 'fast', history: 0, layers: [{ kind: coordinates }] });
     sim.rule(() => ({ delayMs: 5 }));
     sim.addNodes(20, 'n');

@@ -3,6 +3,7 @@ import { beforeEach, describe, expect, it } from 'vitest';
 import type { Layer, LayerKind, LayerPort, MemberRef } from '../../src/protocol/layer.ts';
 import type { Simulation, SimulationOptions } from '../../src/sim/index.ts';
 import { bytesOf, textOf } from '../../src/util/bytes.ts';
+import { LONG } from '../helpers/long.ts';
 import { joined } from '../helpers/simulations.ts';
 
 /** A layer that records everything that happens to it. */
@@ -170,7 +171,7 @@ describe('a layer', () => {
     );
   });
 
-  it('a message that each layer passes on reaches all members', () => {
+  it('a message that each layer passes on reaches all members', LONG, () => {
     const sim = group(40, { profile: 'lan' });
     const heard = new Set<string>();
     for (const [name, { port }] of diaries) {

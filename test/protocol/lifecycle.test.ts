@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { lan } from '../../src/protocol/base/config.ts';
 import { STATUS } from '../../src/wire/constants.ts';
+import { LONG } from '../helpers/long.ts';
 import { aliveBytes, deadBytes } from '../helpers/messages.ts';
 import { formed, Group, pair, single, type TestNode, text } from '../helpers/pair.ts';
 
@@ -83,7 +84,7 @@ describe('leaving', () => {
     expect(a.engine.self.status).toBe(STATUS.left);
   });
 
-  it('members that have failed stay in the list for as long as keepGoneMs says', () => {
+  it('members that have failed stay in the list for as long as keepGoneMs says', LONG, () => {
     const group = new Group();
     const [a] = group.addMany(3, { keepGoneMs: 600_000 }) as [TestNode];
     group.joinAll();

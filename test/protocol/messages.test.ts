@@ -6,6 +6,7 @@ import { MESSAGE, STATUS } from '../../src/wire/constants.ts';
 import { Keyring } from '../../src/wire/keyring.ts';
 import { encodeUserHeader } from '../../src/wire/messages.ts';
 import { encodeRumor } from '../../src/wire/rumor.ts';
+import { LONG } from '../helpers/long.ts';
 import { formed, Group, pair, type TestNode, text } from '../helpers/pair.ts';
 
 function userStream(said: string, from?: string, type?: number): Uint8Array {
@@ -84,7 +85,7 @@ describe('a user message', () => {
     expect(b.messages()).toEqual([{ from: '', text: 'psst', via: 'packet' }]);
   });
 
-  it('a message to an unknown name, or one that is too long, is refused with the reason', () => {
+  it('a message to an unknown name, or one that is too long, is refused with the reason', LONG, () => {
     const { group, a } = pair();
     expect(() => a.engine.send(group.nowMs, 'nobody', text('x'), false)).toThrow(/no member is named "nobody"/);
     expect(() => a.engine.send(group.nowMs, 'b', new Uint8Array(65507), false)).toThrow(
@@ -133,7 +134,7 @@ describe('state of a map on a stream in the name of a member', () => {
 });
 
 describe('a broadcast', () => {
-  it('a broadcast reaches every member exactly once, however it got there', () => {
+  it('a broadcast reaches every member exactly once, however it got there', LONG, () => {
     const { group, nodes } = formed(40);
     const first = nodes[0] as TestNode;
     group.act(first, (engine, now) => engine.broadcast(now, text('news')));
@@ -204,7 +205,7 @@ describe('a broadcast', () => {
     group.until(() => b.messages().length === 1, 5000);
   });
 
-  it('neither broadcasts nor membership updates can starve the other', () => {
+  it('neither broadcasts nor membership updates can starve the other', LONG, () => {
     const { group, nodes } = formed(20, {}, { latencyMs: 1 });
     group.run(10_000);
     const [first] = nodes as [TestNode];

@@ -2,10 +2,10 @@ import { describe, expect, it } from 'vitest';
 import { type EngineConfig, type EngineOptions, fast, lan } from '../../src/protocol/base/config.ts';
 import { type Address, formatAddress } from '../../src/util/address.ts';
 import { EXT, STATUS } from '../../src/wire/constants.ts';
-import { LONG } from '../helpers/long.ts';
+import { LONG, LONG_SWEEP } from '../helpers/long.ts';
 import { aliveBytes } from '../helpers/messages.ts';
 import { formed, type Group, type GroupOptions, type TestNode } from '../helpers/pair.ts';
-import { SWEEP, sweep } from '../helpers/sweep.ts';
+import { sweep } from '../helpers/sweep.ts';
 import { encodePushPull, nodeState } from '../wire/push-pull.ts';
 
 const ELSEWHERE: Address = { ip: Uint8Array.of(10, 9, 9, 9), port: 7946 };
@@ -48,7 +48,7 @@ describe.each([
   ['fast', fast, 2000],
   ['lan', lan, 5000],
 ] as const)('a member that crashed and comes back at another address, profile %s', (_, preset, limitMs) => {
-  it.each([2, 3, 60])('all %i members know in time that a crashed member is back at another address', (count) => {
+  it.each([2, 3, 60])('all %i members know in time that a crashed member is back at another address', LONG, (count) => {
     const group = cluster(count, preset);
     group.crash('n1');
     group.run(100);
@@ -68,7 +68,7 @@ describe.each([
     },
   );
 
-  it('a member that comes back at another address is known in time with 10 % packet loss', SWEEP, () => {
+  it('a member that comes back at another address is known in time with 10 % packet loss', LONG_SWEEP, () => {
     for (let seed = 1; seed <= sweep(4, 20); seed++) {
       const group = cluster(8, preset, { seed, loss: 0.1 });
       group.crash('n1');
@@ -89,7 +89,7 @@ describe.each([
     }
   });
 
-  it('a live member keeps its name and address when a second process takes the name', SWEEP, () => {
+  it('a live member keeps its name and address when a second process takes the name', LONG_SWEEP, () => {
     for (let seed = 1; seed <= sweep(4, 20); seed++) {
       const group = cluster(8, preset, { seed, loss: 0.1 });
       const first = group.node('n1');

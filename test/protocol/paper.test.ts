@@ -1,8 +1,9 @@
 import { describe, expect, it } from 'vitest';
 import { worstDetectionPeriods } from '../../src/protocol/base/math.ts';
 import { STATUS } from '../../src/wire/constants.ts';
+import { LONG, LONG_SWEEP } from '../helpers/long.ts';
 import { formed, Group, type TestNode } from '../helpers/pair.ts';
-import { SWEEP, sweep } from '../helpers/sweep.ts';
+import { sweep } from '../helpers/sweep.ts';
 
 const PERIOD_MS = 1000;
 
@@ -21,18 +22,22 @@ function firstDetection(size: number, seed: number): number {
 }
 
 describe('SWIM', () => {
-  it('SWIM §2.2: the first detection takes about e/(e-1) periods plus one probe, at every cluster size', SWEEP, () => {
-    const mean = (size: number): number => {
-      const samples = Array.from({ length: 12 }, (_, i) => firstDetection(size, i + 1));
-      return samples.reduce((sum, sample) => sum + sample, 0) / samples.length;
-    };
-    // On average 1 / (1 - 1/e) periods pass until the first probe starts, and it fails one period later.
-    const expected = Math.E / (Math.E - 1) + 1;
-    for (const periods of sweep([8, 12], [8, 24]).map(mean)) {
-      expect(periods).toBeGreaterThan(1);
-      expect(periods).toBeLessThan(expected * 1.3);
-    }
-  });
+  it(
+    'SWIM §2.2: the first detection takes about e/(e-1) periods plus one probe, at every cluster size',
+    LONG_SWEEP,
+    () => {
+      const mean = (size: number): number => {
+        const samples = Array.from({ length: 12 }, (_, i) => firstDetection(size, i + 1));
+        return samples.reduce((sum, sample) => sum + sample, 0) / samples.length;
+      };
+      // On average 1 / (1 - 1/e) periods pass until the first probe starts, and it fails one period later.
+      const expected = Math.E / (Math.E - 1) + 1;
+      for (const periods of sweep([8, 12], [8, 24]).map(mean)) {
+        expect(periods).toBeGreaterThan(1);
+        expect(periods).toBeLessThan(expected * 1.3);
+      }
+    },
+  );
 
   it('SWIM §2.1: every member detects a crash within 2n - 1 periods, even without gossip', () => {
     const size = 10;
@@ -61,7 +66,7 @@ describe('SWIM', () => {
     expect(late.engine.stats.packetsReceived - before).toBeGreaterThan(20);
   });
 
-  it('SWIM §2.2: with three indirect probes, 5 % packet loss causes no false deaths', () => {
+  it('SWIM §2.2: with three indirect probes, 5 % packet loss causes no false deaths', LONG, () => {
     const { group, nodes } = formed(20, { disableTcpPings: true }, { loss: 0.05 });
     group.run(600_000);
     expect(nodes.flatMap((node) => node.story()).filter((line) => line.startsWith('dead'))).toEqual([]);
@@ -93,7 +98,7 @@ describe('Lifeguard', () => {
     group.until(() => group.isConverged(), 60_000);
   });
 
-  it('Lifeguard §3.2: members that block for seconds do not cause false deaths of healthy ones', () => {
+  it('Lifeguard §3.2: members that block for seconds do not cause false deaths of healthy ones', LONG, () => {
     const { group, nodes } = formed(24);
     group.run(10_000);
     for (let round = 0; round < 5; round++) {

@@ -3,6 +3,7 @@ import { validateConfig } from '../../src/protocol/base/config.ts';
 import { ArrivalWindow, phiNormal } from '../../src/protocol/probe/phi.ts';
 import { PHI_WATCHED } from '../../src/protocol/probe/phi-monitor.ts';
 import { oneWay, Simulation } from '../../src/sim/index.ts';
+import { LONG } from '../helpers/long.ts';
 import { acquainted } from '../helpers/simulations.ts';
 
 const PHI = { phiThreshold: 8 };
@@ -79,7 +80,7 @@ describe('engines with phi accrual', () => {
     expect(sim.act('n0', (engine, now) => engine.phi(now, name))).toBeGreaterThan(before);
   });
 
-  it('phi accrual: a member sends the same number of packets among 30 members and among 120', () => {
+  it('phi accrual: a member sends the same number of packets among 30 members and among 120', LONG, () => {
     const perMember = [30, 120].map((nodes) => {
       const sim = cluster(nodes);
       const before = sim.packetsSent;
@@ -90,7 +91,7 @@ describe('engines with phi accrual', () => {
     for (const sent of perMember) expect(sent).toBeCloseTo(2 * PHI_WATCHED, 0);
   });
 
-  it('phi accrual: neither 2 % packet loss nor a short pause causes a death', () => {
+  it('phi accrual: neither 2 % packet loss nor a short pause causes a death', LONG, () => {
     const sim = acquainted(
       20,
       { profile: 'lan', seed: 3, tuning: PHI, network: { loss: 0.02 }, rejoinIntervalMs: 0 },
@@ -101,7 +102,7 @@ describe('engines with phi accrual', () => {
     for (const { events } of sim.up) expect(events.some(({ type }) => type === 'dead')).toBe(false);
   });
 
-  it('phi accrual: a member that slept does not accuse the others', () => {
+  it('phi accrual: a member that slept does not accuse the others', LONG, () => {
     const sim = cluster(20);
     sim.pause('n5', 30_000);
     sim.run(29_000);
@@ -110,7 +111,7 @@ describe('engines with phi accrual', () => {
     expect(sim.until(() => sim.isConverged(), 60_000)).toBeLessThan(60_000);
   });
 
-  it('phi accrual: a wrongly accused member refutes, and dead members are forgotten', () => {
+  it('phi accrual: a wrongly accused member refutes, and dead members are forgotten', LONG, () => {
     const sim = cluster(12);
     const heal = sim.rule(
       oneWay(
@@ -136,7 +137,7 @@ describe('engines with phi accrual', () => {
     expect(sim.until(() => sim.isConverged(), 30_000)).toBeLessThan(8000);
   });
 
-  it('phi accrual: the same seed gives the same packets on both backends', () => {
+  it('phi accrual: the same seed gives the same packets on both backends', LONG, () => {
     const trace = (backend: 'js' | 'native'): string => {
       const lines: string[] = [];
       const sim = new Simulation({

@@ -4,6 +4,7 @@ import { fromHex } from '../../src/util/bytes.ts';
 import { STATUS } from '../../src/wire/constants.ts';
 import { decodeMessage, type Message } from '../../src/wire/decode.ts';
 import { encodeIndirectPing } from '../../src/wire/messages.ts';
+import { LONG } from '../helpers/long.ts';
 import { pingBytes } from '../helpers/messages.ts';
 import { formed, Group, type LinkRule, pair, single, type TestNode, text } from '../helpers/pair.ts';
 import { decodeCompound } from '../wire/decode-compound.ts';
@@ -257,7 +258,7 @@ describe('the ping command', () => {
 });
 
 describe('a process that slept', () => {
-  it('a process that slept does not accuse others of what it missed', () => {
+  it('a process that slept does not accuse others of what it missed', LONG, () => {
     const { group, nodes } = formed(6);
     group.run(5000);
     const sleeper = nodes[2] as TestNode;

@@ -4,6 +4,7 @@ import { lan } from '../../src/protocol/base/config.ts';
 import { GossipEngine } from '../../src/protocol/engine.ts';
 import { STATUS } from '../../src/wire/constants.ts';
 import { parsePushPull } from '../../src/wire/stream-body.ts';
+import { LONG } from '../helpers/long.ts';
 import { pingBytes, VSN } from '../helpers/messages.ts';
 import { Group, pair, single, type TestNode, text } from '../helpers/pair.ts';
 import { encodePushPull, nodeState } from '../wire/push-pull.ts';
@@ -89,7 +90,7 @@ describe('an accepted push/pull', () => {
     expect(a.engine.stats.pushPullsRefused).toBe(1);
   });
 
-  it('a long push/pull is merged except for a member with an incompatible version', () => {
+  it('a long push/pull is merged except for a member with an incompatible version', LONG, () => {
     const entries = Array.from({ length: 40_000 }, (_, i) => ({ name: `member ${i}` }));
     const { group, a } = single(QUIET);
     const odd = { name: 'odd', vsn: [1, 5, 200, 0, 0, 0] };

@@ -7,6 +7,7 @@ import { bytesOf, textOf } from '../../src/util/bytes.ts';
 import { readNodeState } from '../../src/wire/decode.ts';
 import { MsgpackReader } from '../../src/wire/msgpack.ts';
 import { parsePushPull } from '../../src/wire/stream-body.ts';
+import { LONG } from '../helpers/long.ts';
 import { single, type TestNode } from '../helpers/pair.ts';
 import { encodePushPull, nodeState } from '../wire/push-pull.ts';
 
@@ -37,7 +38,7 @@ describe.each(BACKENDS)('our state, written in turns, %s', (backend) => {
     return { made, tell };
   }
 
-  it('a state that is written in several turns has every permanent member once', () => {
+  it('a state that is written in several turns has every permanent member once', LONG, () => {
     const { made, tell } = node(5000);
     const draft = new StateDraft(made.kernels.table, new UnverifiedMembers(made.kernels), () => bytesOf('hello'), true);
     let turns = 1;

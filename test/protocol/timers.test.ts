@@ -2,6 +2,7 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { TIMER, Timers } from '../../src/protocol/base/timers.ts';
 import { SeenSet } from '../../src/protocol/gossip/seen-set.ts';
+import { LONG } from '../helpers/long.ts';
 
 describe('Timers', () => {
   it('timers fire by time, and those that are due together in the order in which they were made', () => {
@@ -80,7 +81,7 @@ describe('SeenSet', () => {
     expect([seen.add('a'), seen.add('a'), seen.add('b')]).toEqual([true, false, true]);
   });
 
-  it('the set of seen ids keeps the last `capacity` ids and never more than twice as many', () => {
+  it('the set of seen ids keeps the last `capacity` ids and never more than twice as many', LONG, () => {
     const seen = new SeenSet(10);
     for (let i = 0; i < 1000; i++) {
       expect(seen.add(`id ${i}`)).toBe(true);

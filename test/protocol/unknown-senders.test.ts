@@ -6,6 +6,7 @@ import { TableView } from '../../src/protocol/table/table-view.ts';
 import { type Address, formatAddress } from '../../src/util/address.ts';
 import { bytesOf } from '../../src/util/bytes.ts';
 import { EVIDENCE, EXT, MESSAGE } from '../../src/wire/constants.ts';
+import { LONG } from '../helpers/long.ts';
 import { pingBytes } from '../helpers/messages.ts';
 import { formed, type Group, pair, type TestNode } from '../helpers/pair.ts';
 import { compound, compressed, message, type Value } from '../kernels/packet-codec.fixtures.ts';
@@ -153,7 +154,7 @@ describe('a newcomer that an unknown sender announces', () => {
   const alive = (name: string, { ip, port }: Address): Uint8Array =>
     message(MESSAGE.alive, { Incarnation: 1, Node: name, Addr: ip, Port: port, Vsn: Uint8Array.of(1, 5, 2, 0, 0, 0) });
 
-  it('gets two pings, and no member believes in it while it is silent', () => {
+  it('gets two pings, and no member believes in it while it is silent', LONG, () => {
     const { group, nodes } = formed(12, {}, { trace: true });
     group.run(5000);
     const lies = Array.from({ length: 100 }, (_, i) => alive(`x${i}`, VICTIM));

@@ -4,6 +4,7 @@ import { encodeRecord, INSTANCES_MAX } from '../../src/registry/record.ts';
 import { bytesOf } from '../../src/util/bytes.ts';
 import { Prng } from '../../src/util/prng.ts';
 import { STATUS } from '../../src/wire/constants.ts';
+import { LONG } from '../helpers/long.ts';
 
 const member = (name: string, last = 1) => ({
   name,
@@ -50,7 +51,7 @@ describe('the directory', () => {
     expect(stale()).toEqual([]);
   });
 
-  it('a list that has followed changes equals one that is made from their result', () => {
+  it('a list that has followed changes equals one that is made from their result', LONG, () => {
     const prng = new Prng(1);
     const followed = new Directory(() => {});
     const latest = new Map<string, (directory: Directory) => void>();

@@ -1,3 +1,4 @@
+// @module-tag long
 // The same generated calls go through the global fetch() and registry.fetch(). Server and caller must see the
 // same.
 import { createHash } from 'node:crypto';

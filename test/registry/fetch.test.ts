@@ -60,7 +60,7 @@ const times = <T>(count: number, call: (i: number) => Promise<T>) =>
 const failures = (results: PromiseSettledResult<unknown>[]) => results.filter(({ status }) => status === 'rejected');
 
 describe('registry.fetch', () => {
-  it('spreads calls over the instances, selects by tag, and passes other hosts through', async () => {
+  it('spreads calls over the instances, selects by tag, and passes other hosts through', LONG, async () => {
     const { fetch, seen } = await service(answers, answers);
     expect(failures(await times(20, () => fetch(`${WEB}/users?a=1`)))).toEqual([]);
     expect(new Set(seen.splice(0))).toEqual(new Set(['n0 GET /users?a=1', 'n1 GET /users?a=1']));
@@ -94,13 +94,13 @@ describe('registry.fetch', () => {
     expect(seen.sort()).toEqual(Array.from({ length: 100 }, (_, i) => `n2 POST / ${i}`).sort());
   });
 
-  it('retries a reset GET elsewhere and then avoids that instance', async () => {
+  it('retries a reset GET elsewhere and then avoids that instance', LONG, async () => {
     const { fetch, seen } = await service(resets, answers);
     for (let i = 0; i < 30; i++) expect(await (await fetch(WEB)).text()).toBe('ok');
     expect(seen.filter((line) => line.startsWith('n0'))).toHaveLength(1);
   });
 
-  it('tries three instances for an idempotent method, and one for POST, PATCH and a stream body', async () => {
+  it('tries three instances for an idempotent method, and one for POST, PATCH and a stream body', LONG, async () => {
     const { fetch, seen } = await service(resets, resets, resets, resets);
     const stream = { method: 'PUT', duplex: 'half' } as const;
     const calls = [
@@ -131,7 +131,7 @@ describe('registry.fetch', () => {
     expect(seen).toHaveLength(2);
   });
 
-  it('ends the calls of a dead member: a GET moves on, a POST and a stalled body fail', async () => {
+  it('ends the calls of a dead member: a GET moves on, a POST and a stalled body fail', LONG, async () => {
     const stalls: Handler = ({ url }, response) => url === '/body' && response.write('a part');
     const { fetch, registry, seen, kill } = await service(stalls);
     const body = (await fetch(`${WEB}/body`)).text().catch((error) => error);
@@ -242,7 +242,7 @@ describe('registry.fetch', () => {
     await expect(fetch(`${WEB}/301`)).rejects.toMatchObject({ cause: { message: 'redirect count exceeded' } });
   });
 
-  it('leaves no listener on a shared signal, whether bodies are read or dropped', async () => {
+  it('leaves no listener on a shared signal, whether bodies are read or dropped', LONG, async () => {
     const { fetch } = await service(answers);
     const { signal } = new AbortController();
     await times(30, async (i) => void (await fetch(WEB, { signal }).then((response) => i % 2 && response.text())));
@@ -276,7 +276,7 @@ describe('registry.fetch', () => {
       await expect(fetch(new Request(WEB, init))).rejects.toMatchObject({ cause });
   });
 
-  it("follows a redirect to an instance's own address to that instance, with the same bytes", async () => {
+  it("follows a redirect to an instance's own address to that instance, with the same bytes", LONG, async () => {
     const handler: Handler = ({ url, headers }, response) =>
       response.writeHead(url === '/' ? 307 : 200, { location: `http://${headers.host}/job/7` }).end();
     const { fetch, seen } = await service(handler, handler);
@@ -348,7 +348,7 @@ describe('registry.fetch', () => {
     },
   );
 
-  it('ejects no instance for sporadic 5xx, and at most half of them when all answer 5xx', async () => {
+  it('ejects no instance for sporadic 5xx, and at most half of them when all answer 5xx', LONG, async () => {
     let calls = 0;
     const sporadic = await service((_, response) => response.writeHead(++calls % 5 ? 500 : 200).end(), answers);
     for (let i = 0; i < 60; i++) await sporadic.fetch(WEB);
@@ -360,7 +360,7 @@ describe('registry.fetch', () => {
     expect(new Set(seen.slice(60)).size).toBe(2);
   });
 
-  it('keeps no connection to a shared port while one of its workers drains, which takes 7 s', async () => {
+  it('keeps no connection to a shared port while one of its workers drains, which takes 7 s', LONG, async () => {
     const { fetch, registry, sim } = await service(({ headers }, response) =>
       response.end(headers.connection ?? 'keep-alive'),
     );

@@ -1,3 +1,4 @@
+// @module-tag long
 // The registry between real processes on loopback.
 import { type ChildProcess, spawn } from 'node:child_process';
 import { expect, it, onTestFinished } from 'vitest';

@@ -33,26 +33,30 @@ describe('a registry', () => {
     await sim.untilAsync(() => registries.slice(1).every((registry) => registry.instances('web').length === 0), 1000);
   });
 
-  it('drain() resolves after callers no longer get the instance, and a recovered instance is offered again', async () => {
-    const { sim, registries } = startRegistries(5);
-    const [a, b] = registries as [Registry, Registry];
-    const web = await a.register({ name: 'web', port: 1 });
-    await b.ready('web');
-    web.set('critical');
-    await sim.untilAsync(() => ids(b).length === 0, 1000);
-    expect(b.all('web')).toMatchObject([{ status: 'critical' }]);
-    web.set('warning');
-    expect(await b.ready('web')).toMatchObject([{ status: 'warning' }]);
-    await web.drain();
-    expect(registries.map((registry) => ids(registry))).toEqual(registries.map(() => []));
-    web.set('passing');
-    expect(web.status).toBe('draining');
-    await web.close();
-    await sim.untilAsync(() => b.all('web').length === 0, 1000);
-    await a.register({ name: 'web', port: 1 });
-  });
+  it(
+    'drain() resolves after callers no longer get the instance, and a recovered instance is offered again',
+    LONG,
+    async () => {
+      const { sim, registries } = startRegistries(5);
+      const [a, b] = registries as [Registry, Registry];
+      const web = await a.register({ name: 'web', port: 1 });
+      await b.ready('web');
+      web.set('critical');
+      await sim.untilAsync(() => ids(b).length === 0, 1000);
+      expect(b.all('web')).toMatchObject([{ status: 'critical' }]);
+      web.set('warning');
+      expect(await b.ready('web')).toMatchObject([{ status: 'warning' }]);
+      await web.drain();
+      expect(registries.map((registry) => ids(registry))).toEqual(registries.map(() => []));
+      web.set('passing');
+      expect(web.status).toBe('draining');
+      await web.close();
+      await sim.untilAsync(() => b.all('web').length === 0, 1000);
+      await a.register({ name: 'web', port: 1 });
+    },
+  );
 
-  it('a watcher gets only real changes, and those of one moment together', async () => {
+  it('a watcher gets only real changes, and those of one moment together', LONG, async () => {
     const { sim, registries } = startRegistries(3);
     const [a, b, c] = registries as [Registry, Registry, Registry];
     const stop = new AbortController();
@@ -261,7 +265,7 @@ describe('a node that loses most members at once', () => {
     expect([...counts]).toEqual([12]);
   });
 
-  it('a node that was cut off for a moment drops a crashed instance at once afterwards', async () => {
+  it('a node that was cut off for a moment drops a crashed instance at once afterwards', LONG, async () => {
     const { sim, caller } = await startServices();
     const heal = sim.partition(['n11']);
     await sim.runAsync(3000);
@@ -292,7 +296,7 @@ describe('a node that loses most members at once', () => {
     },
   );
 
-  it('a stale instance gets no call while another one is live', async () => {
+  it('a stale instance gets no call while another one is live', LONG, async () => {
     const { sim, caller } = await startServices(6);
     sim.partition(['n5', 'n11']);
     await sim.runAsync(30_000);
@@ -301,13 +305,13 @@ describe('a node that loses most members at once', () => {
     expect(new Set(Array.from({ length: 12 }, () => web.pick().instance.member))).toEqual(new Set(['n5']));
   });
 
-  it('a single crash is believed within a second by all', async () => {
+  it('a single crash is believed within a second by all', LONG, async () => {
     const { sim, registries } = await startServices();
     sim.crash('n0');
     await sim.untilAsync(() => registries.slice(1).every((registry) => ids(registry).length === 6), 1000);
   });
 
-  it('a crash of one service is believed at once, also when that service is most of the cluster', async () => {
+  it('a crash of one service is believed at once, also when that service is most of the cluster', LONG, async () => {
     const { sim, caller } = await startServices();
     for (let i = 0; i < 7; i++) sim.crash(`n${i}`);
     await sim.untilAsync(() => ids(caller).length === 0, 10_000);

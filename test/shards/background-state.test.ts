@@ -3,6 +3,7 @@ import { expect, test } from 'vitest';
 import { problemsOf } from '../../src/agent/view/shard-words.ts';
 import { choose, extend, LINEAGE_MAX } from '../../src/shards/lineage.ts';
 import { textOf } from '../../src/util/bytes.ts';
+import { LONG } from '../helpers/long.ts';
 import { World } from './counters.ts';
 import { collectWarnings } from './warnings.ts';
 
@@ -29,7 +30,7 @@ async function callStandIn(options) {
   return JSON.parse(await world.ask(''));
 }
 
-test('an original that has answered no call is merged with a stand-in that has', async () => {
+test('an original that has answered no call is merged with a stand-in that has', LONG, async () => {
   const merge = (...states) => JSON.stringify(states.slice(0, 2).flatMap((state) => JSON.parse(textOf(state))));
   expect(await callStandIn({ merge })).toEqual([1, -1, 2]);
 });
@@ -58,7 +59,7 @@ test('leave() waits for onLoss', async () => {
   expect(saved.sort()).toEqual([0, 1, 2, 3]);
 });
 
-test('shards in a handoff between serving hosts are no outage', async () => {
+test('shards in a handoff between serving hosts are no outage', LONG, async () => {
   const world = await World.start(2, { count: 64, loseMs: 300 });
   world.join('h2');
   const statuses = [];

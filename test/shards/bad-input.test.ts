@@ -1,6 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { WAITING_CALLS_BYTES } from '../../src/shards/caller.ts';
 import { SHARD_CALL_BYTES_MAX, SHARD_STATE_BYTES_MAX } from '../../src/shards/messages.ts';
+import { LONG } from '../helpers/long.ts';
 import { FLAWLESS, World } from './counters.ts';
 import { collectWarnings } from './warnings.ts';
 
@@ -25,19 +26,23 @@ async function loneHost(change: Parameters<World['host']>[1]): Promise<World> {
 }
 
 describe('callbacks that fail', () => {
-  test.each(KINDS)('when gain %s on a new host, the shards stay where they are, with their state', async (kind) => {
-    const world = await World.start(1, { count: 8 });
-    await world.callAll();
-    world.join('bad', () => ({ gain: FAULTS[kind] }));
-    await world.sim.runAsync(500);
-    expect(new Set(await world.callAll())).toEqual(new Set(['h0']));
-    expect(warnings).toContainEqual(
-      expect.stringMatching(`HEARSAY_SHARD_FAULT w: gain failed for shard \\d: ${WHY[kind]}`),
-    );
-    await world.leave('bad');
-    await world.settled();
-    expect(world.verdict()).toEqual(FLAWLESS);
-  });
+  test.each(KINDS)(
+    'when gain %s on a new host, the shards stay where they are, with their state',
+    LONG,
+    async (kind) => {
+      const world = await World.start(1, { count: 8 });
+      await world.callAll();
+      world.join('bad', () => ({ gain: FAULTS[kind] }));
+      await world.sim.runAsync(500);
+      expect(new Set(await world.callAll())).toEqual(new Set(['h0']));
+      expect(warnings).toContainEqual(
+        expect.stringMatching(`HEARSAY_SHARD_FAULT w: gain failed for shard \\d: ${WHY[kind]}`),
+      );
+      await world.leave('bad');
+      await world.settled();
+      expect(world.verdict()).toEqual(FLAWLESS);
+    },
+  );
 
   test('a draining host gives its shards to the next best host when gain throws at their target', async () => {
     const world = await World.start(2);
@@ -131,7 +136,7 @@ describe('callbacks that fail', () => {
   });
 });
 
-test('an oversized state stays on its host, and is dropped only when that host drains', async () => {
+test('an oversized state stays on its host, and is dropped only when that host drains', LONG, async () => {
   const pad = (state: unknown): string => String(state).padEnd(SHARD_STATE_BYTES_MAX + 1);
   const world = await loneHost(({ lose }) => ({ lose: async (shard) => pad(await lose(shard)) }));
   world.join('h1');
@@ -146,7 +151,7 @@ test('an oversized state stays on its host, and is dropped only when that host d
   ]);
 });
 
-test('drain() ends at its timeout when no host takes the shards', async () => {
+test('drain() ends at its timeout when no host takes the shards', LONG, async () => {
   const world = await loneHost(() => ({}));
   world.join('bad', () => ({ gain: FAULTS.throws }));
   await world.sim.runAsync(3000);
@@ -154,7 +159,7 @@ test('drain() ends at its timeout when no host takes the shards', async () => {
   expect(warnings).toContainEqual(expect.stringMatching(/HEARSAY_SHARD_LOST .*the drain timed out/));
 });
 
-test('a host with another count takes no part, warns, and can still call', async () => {
+test('a host with another count takes no part, warns, and can still call', LONG, async () => {
   const world = await World.start(2);
   const before = world.owners();
   world.join('odd', () => ({ count: 64 }));
@@ -177,7 +182,7 @@ test('a malformed record in the map of hosts is counted and ignored', async () =
   expect((await world.sim.cluster('h0').stats()).shards).toMatchObject([{ hosts: 1, malformed: 1 }]);
 });
 
-test('calls beyond the limit of memory are refused, and the others still wait', async () => {
+test('calls beyond the limit of memory are refused, and the others still wait', LONG, async () => {
   const world = new World();
   world.sim.addNode('c');
   const data = new Uint8Array(SHARD_CALL_BYTES_MAX);

@@ -1,7 +1,8 @@
 import { expect, test, vi } from 'vitest';
 import { Copies } from '../../src/shards/copies.ts';
 import { DRAIN_STALL_MS } from '../../src/shards/drain.ts';
-import { SWEEP, sweep } from '../helpers/sweep.ts';
+import { LONG, LONG_SWEEP } from '../helpers/long.ts';
+import { sweep } from '../helpers/sweep.ts';
 import { FLAWLESS, World } from './counters.ts';
 import { collectWarnings } from './warnings.ts';
 
@@ -14,14 +15,14 @@ async function timeToLeave(world: World): Promise<number> {
   return world.sim.nowMs - beganMs;
 }
 
-test('slow callbacks overlap', async () => {
+test('slow callbacks overlap', LONG, async () => {
   const world = await World.start(2, { count: 256, loseMs: 1200 });
   await world.callAll();
   expect(await timeToLeave(world)).toBeLessThan(8000);
   expect(world.verdict()).toEqual(FLAWLESS);
 });
 
-test('slow calls on every shard overlap', async () => {
+test('slow calls on every shard overlap', LONG, async () => {
   const world = await World.start(2, { count: 128, answerMs: 2000 });
   world.load('c', 256, 1);
   await world.sim.runAsync(100);
@@ -30,7 +31,7 @@ test('slow calls on every shard overlap', async () => {
   expect(world.verdict()).toEqual(FLAWLESS);
 });
 
-test('a drain goes on while it makes progress, and does not flood callbacks that run one at a time', async () => {
+test('a drain goes on while it makes progress, and does not flood callbacks that run one at a time', LONG, async () => {
   let database = Promise.resolve();
   const world: World = await World.start(2, { count: 256 }, ({ lose }) => ({
     lose: (shard) => {
@@ -53,7 +54,7 @@ test.each<[string, (world: World) => unknown]>([
         kind === 'stream' && [from, to].sort().join() === 'h0,h1' ? 'drop' : undefined,
       ),
   ],
-])('a drain skips a receiver that %s', async (_, disturb) => {
+])('a drain skips a receiver that %s', LONG, async (_, disturb) => {
   const world = await World.start(3, { loseMs: 50 });
   await world.callAll();
   void disturb(world);
@@ -62,7 +63,7 @@ test.each<[string, (world: World) => unknown]>([
   expect(world.verdict()).toEqual(FLAWLESS);
 });
 
-test('a drain looks at each shard as often among thousands as among 256', SWEEP, async () => {
+test('a drain looks at each shard as often among thousands as among 256', LONG_SWEEP, async () => {
   const looksPerShard = async (count: number): Promise<number> => {
     const world = await World.start(2, { count });
     const [get, all] = [vi.spyOn(Copies.prototype, 'get'), vi.spyOn(Copies.prototype, 'all')];

@@ -2,6 +2,7 @@
 import { expect, test } from 'vitest';
 import { silentLogger } from '../../src/cluster/events/logger.ts';
 import { Simulation } from '../../src/sim/simulation.ts';
+import { LONG } from '../helpers/long.ts';
 
 /** Three hosts of the job in docs/shards.md. */
 async function start(options, seed = 1, mayGoOn = (signal) => !signal.aborted) {
@@ -56,15 +57,19 @@ test.each([
   expect(activations.map(({ signal }) => signal.aborted)).toEqual([false]);
 });
 
-test('the token grows with a handoff and with a takeover, also when the clock of the successor is behind', async () => {
-  const { sim, jobs, activations } = await start({});
-  sim.node('n2').clockErrorMs = -3_600_000;
-  await jobs[0].drain();
-  sim.crash('n1');
-  await sim.untilAsync(() => activations.length === 3, 20_000);
-  const tokens = activations.map(({ token }) => token);
-  expect([...new Set(tokens.filter(Number.isSafeInteger))]).toEqual(ascending(tokens));
-});
+test(
+  'the token grows with a handoff and with a takeover, also when the clock of the successor is behind',
+  LONG,
+  async () => {
+    const { sim, jobs, activations } = await start({});
+    sim.node('n2').clockErrorMs = -3_600_000;
+    await jobs[0].drain();
+    sim.crash('n1');
+    await sim.untilAsync(() => activations.length === 3, 20_000);
+    const tokens = activations.map(({ token }) => token);
+    expect([...new Set(tokens.filter(Number.isSafeInteger))]).toEqual(ascending(tokens));
+  },
+);
 
 test.each(['crash', 'restart'])('sim.%s() aborts the signal of a job', async (end) => {
   const { sim, activations } = await start({});

@@ -1,6 +1,7 @@
 // The engines renew the leases of a quorum, in virtual time.
 import { expect, test } from 'vitest';
 import { QUORUM_LEASE_MS } from '../../src/calls/lease-port.ts';
+import { LONG } from '../helpers/long.ts';
 import { FLAWLESS, World } from './counters.ts';
 import { collectWarnings } from './warnings.ts';
 
@@ -60,7 +61,7 @@ test('an engine confirms nothing for a host that it has declared dead, although 
   expect(world.shardsOf('h0')).toEqual([]);
 });
 
-test('five sets of shards need no more probes than one', async () => {
+test('five sets of shards need no more probes than one', LONG, async () => {
   const world = await World.start(3, { quorum: 2 });
   const one = await recordsOfTenSeconds(world);
   for (const name of ['h0', 'h1', 'h2'])

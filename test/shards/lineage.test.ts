@@ -3,6 +3,7 @@ import { once } from 'node:events';
 import { describe, expect, test } from 'vitest';
 import type { ShardLoss } from '../../src/shards/types.ts';
 import { textOf } from '../../src/util/bytes.ts';
+import { LONG } from '../helpers/long.ts';
 import { FLAWLESS, World } from './counters.ts';
 import { collectWarnings } from './warnings.ts';
 
@@ -33,7 +34,7 @@ describe('a copy that was created empty', () => {
     );
   });
 
-  test.each([1, 2])('yields to a host that returns from a pause (quorum %i)', async (quorum) => {
+  test.each([1, 2])('yields to a host that returns from a pause (quorum %i)', LONG, async (quorum) => {
     const world = await World.start(3, { quorum });
     await world.callAll();
     const own = world.shardsOf('h0');
@@ -45,7 +46,7 @@ describe('a copy that was created empty', () => {
     expect(world.verdict().lost).toEqual([]);
   });
 
-  test('loses when its host has started alone and joins later', async () => {
+  test('loses when its host has started alone and joins later', LONG, async () => {
     const world = await World.start(2);
     await world.callAll();
     world.sim.addNode('alone');
@@ -73,7 +74,7 @@ describe('two copies that have both answered', () => {
   test.each([
     ['without a quorum the original wins', 1, 2],
     ['the copy of the quorum wins', 2, 1],
-  ])('%s, and the loser is reported and counted', async (_, quorum, lost) => {
+  ])('%s, and the loser is reported and counted', LONG, async (_, quorum, lost) => {
     const { world, losses, stats } = await conflict(quorum);
     expect(world.verdict().lost).toEqual([lost]);
     expect(losses.map(({ reason, state }) => [reason, callsIn(state)])).toEqual([['conflict', [lost]]]);
@@ -82,7 +83,7 @@ describe('two copies that have both answered', () => {
     expect((await world.handle().status()).losses).toMatchObject([{ host: 'h0', count: 1 }]);
   });
 
-  test.each([1, 2])('are given to merge (quorum %i)', async (quorum) => {
+  test.each([1, 2])('are given to merge (quorum %i)', LONG, async (quorum) => {
     const told: unknown[] = [];
     const merge = (winner: Uint8Array, loser: Uint8Array, about: unknown) =>
       told.push(about) && JSON.stringify([...callsIn(winner), ...callsIn(loser)]);
@@ -94,7 +95,7 @@ describe('two copies that have both answered', () => {
     expect(stats).toMatchObject([{ statesLost: 0, merged: 1 }]);
   });
 
-  test('keep the winner when merge fails', async () => {
+  test('keep the winner when merge fails', LONG, async () => {
     const { world, stats } = await conflict(1, { merge: () => undefined });
     expect(world.verdict().lost).toEqual([2]);
     expect(stats).toMatchObject([{ statesLost: 1, callbackFaults: 1 }]);
@@ -102,7 +103,7 @@ describe('two copies that have both answered', () => {
 });
 
 describe('nothing is claimed in ignorance', () => {
-  test.each([1, 3])('newcomers wait for a host whose event loop is blocked (quorum %i)', async (quorum) => {
+  test.each([1, 3])('newcomers wait for a host whose event loop is blocked (quorum %i)', LONG, async (quorum) => {
     const world = new World({ quorum });
     const names = world.sim.addNodes(quorum + 4, 'h').map(({ name }) => name);
     world.sim.joinAll();
@@ -121,7 +122,7 @@ describe('nothing is claimed in ignorance', () => {
     ['paused', 1],
     ['paused', 2],
     ['cut off and blocked', 2],
-  ])('a host that was %s answers nothing from its old copy (quorum %i)', async (how, quorum) => {
+  ])('a host that was %s answers nothing from its old copy (quorum %i)', LONG, async (how, quorum) => {
     const world = await World.start(3, { quorum, isSingleton: true });
     const heal = world.sim.partition(how === 'paused' ? [] : ['h0']);
     world.sim[how === 'paused' ? 'pause' : 'block']('h0', 9000);
@@ -138,7 +139,7 @@ describe('takeover', () => {
   test.each([
     ['starts at once', 1, 0, 200],
     ['waits only for the lease of a quorum', 2, 1200, 1600],
-  ])('after an observed crash it %s', async (_, quorum, minMs, maxMs) => {
+  ])('after an observed crash it %s', LONG, async (_, quorum, minMs, maxMs) => {
     const world = await World.start(3, { quorum }, () => ({ takeoverMs: 10_000 }));
     await world.sim.runAsync(5000);
     world.crash('h0', true);
@@ -147,7 +148,7 @@ describe('takeover', () => {
     expect(tookMs).toBeLessThan(maxMs);
   });
 
-  test('waits takeoverMs for a silent host, also on a host that joins meanwhile', async () => {
+  test('waits takeoverMs for a silent host, also on a host that joins meanwhile', LONG, async () => {
     const patient = () => ({ takeoverMs: 10_000 });
     const world = await World.start(3, {}, patient);
     world.load('c', 2, 100);
@@ -181,7 +182,7 @@ describe('takeover', () => {
     expect(await world.untilOwned()).toBeLessThan(10_000);
   });
 
-  test('a quorum takes over from a zone that is cut off, whose state returns with it', async () => {
+  test('a quorum takes over from a zone that is cut off, whose state returns with it', LONG, async () => {
     const world = await zoned('aaabbbb', 4);
     await cut(world, ['h0', 'h1', 'h2'], () =>
       expect(world.shardsOf('h3', 'h4', 'h5', 'h6')).toHaveLength(world.count),
@@ -189,7 +190,7 @@ describe('takeover', () => {
     expect(world.verdict()).toEqual(FLAWLESS);
   });
 
-  test('a host in a lost zone that still renews its lease over TCP is not replaced', async () => {
+  test('a host in a lost zone that still renews its lease over TCP is not replaced', LONG, async () => {
     const world = await zoned('abb', 2);
     world.sim.rule(({ from, kind }) => (from === 'h0' && kind === 'packet' ? 'drop' : undefined));
     await world.sim.runAsync(15_000);

@@ -1,5 +1,6 @@
 // Hosts that should not have the work, and deployments.
 import { expect, test } from 'vitest';
+import { LONG } from '../helpers/long.ts';
 import { FLAWLESS, World } from './counters.ts';
 import { collectWarnings } from './warnings.ts';
 
@@ -10,7 +11,7 @@ const noDatabase = (): Promise<never> => Promise.reject(new Error('no database')
 test.each([
   ['throws', noDatabase, 3000],
   ['hangs', () => new Promise<never>(() => {}), 13_000],
-])('shards leave a host whose gain %s, and return when it works', async (_, fault, limitMs) => {
+])('shards leave a host whose gain %s, and return when it works', LONG, async (_, fault, limitMs) => {
   const world = new World({ count: 128 });
   let isBroken = true;
   world.sim.addNode('c');
@@ -29,7 +30,7 @@ test.each([
   expect(world.verdict()).toEqual(FLAWLESS);
 });
 
-test('when gain fails on all hosts, the open shards stay open', async () => {
+test('when gain fails on all hosts, the open shards stay open', LONG, async () => {
   let isBroken = false;
   const world = await World.start(3, {}, ({ gain }) => ({ gain: (given) => (isBroken ? noDatabase() : gain(given)) }));
   const open = world.shardsOf('h1', 'h2');
@@ -55,7 +56,7 @@ test.each([
   expect(starts).toEqual(['n0', 'n0', 'n0', 'n1']);
 });
 
-test('minUptimeMs keeps shards from hosts that crash early, and does not delay a cold start', async () => {
+test('minUptimeMs keeps shards from hosts that crash early, and does not delay a cold start', LONG, async () => {
   const cautious = () => ({ minUptimeMs: 5000 });
   const world = await World.start(3, {}, cautious);
   expect(world.sim.nowMs).toBeLessThan(3000);
@@ -79,6 +80,7 @@ test.each([
   [3, 3],
 ])(
   'ready() starts from nothing and survives deploys that add shards (%i replicas, quorum %i)',
+  LONG,
   async (replicas, quorum) => {
     const world = new World({ quorum });
     const { sim } = world;

@@ -20,7 +20,7 @@ async function finish(world: World, excused: number[] = []): Promise<void> {
 
 describe('joins and leaves', () => {
   // ClusterShardingSpec, verify_build_cluster, verify_leave
-  test('a cluster grows from one host to four and shrinks again, and keeps every call', SWEEP, async () => {
+  test('a cluster grows from one host to four and shrinks again, and keeps every call', LONG_SWEEP, async () => {
     const world = await World.start(1);
     expect(new Set(world.owners())).toEqual(new Set(['h0']));
     world.load('c', sweep(2, 4));
@@ -51,7 +51,7 @@ describe('joins and leaves', () => {
   });
 
   // ClusterShardingLeavingSpec
-  test('after a leave only the shards of that host move', async () => {
+  test('after a leave only the shards of that host move', LONG, async () => {
     const world = await World.start(4);
     const [before, own] = [world.owners(), world.shardsOf('h1')];
     world.load();
@@ -61,21 +61,25 @@ describe('joins and leaves', () => {
   });
 
   // ClusterShardingGracefulShutdownSpec
-  test('drain() of a busy host reports what it handed over, and that of an empty host reports nothing', async () => {
-    const world = await World.start(4, { count: 2, answerMs: 30 });
-    const busy = world.owners()[0] as string;
-    const empty = hosts(4).find((name) => world.shardsOf(name).length === 0) as string;
-    const handedOver = world.shardsOf(busy).length;
-    world.load('c', 8, 1);
-    await world.sim.runAsync(100);
-    expect(await world.handle(empty).drain()).toEqual({ handedOver: 0, dropped: 0 });
-    expect(await world.handle(busy).drain()).toEqual({ handedOver, dropped: 0 });
-    expect(await world.ask(world.keyOf(0), busy)).not.toBe(busy);
-    await finish(world);
-    expect(world.failures).toEqual([]);
-  });
+  test(
+    'drain() of a busy host reports what it handed over, and that of an empty host reports nothing',
+    LONG,
+    async () => {
+      const world = await World.start(4, { count: 2, answerMs: 30 });
+      const busy = world.owners()[0] as string;
+      const empty = hosts(4).find((name) => world.shardsOf(name).length === 0) as string;
+      const handedOver = world.shardsOf(busy).length;
+      world.load('c', 8, 1);
+      await world.sim.runAsync(100);
+      expect(await world.handle(empty).drain()).toEqual({ handedOver: 0, dropped: 0 });
+      expect(await world.handle(busy).drain()).toEqual({ handedOver, dropped: 0 });
+      expect(await world.ask(world.keyOf(0), busy)).not.toBe(busy);
+      await finish(world);
+      expect(world.failures).toEqual([]);
+    },
+  );
 
-  test('the last host drops its shards at once, and says so', async () => {
+  test('the last host drops its shards at once, and says so', LONG, async () => {
     const world = await World.start(1, { count: 4 });
     const beganMs = world.sim.nowMs;
     expect(await world.handle('h0').drain()).toEqual({ handedOver: 0, dropped: 4 });
@@ -103,7 +107,7 @@ describe('joins and leaves', () => {
   });
 
   // verify_handoff, pipe_verify_handoff_blocking
-  test('a slow handoff ends, and the calls that waited for it are answered', async () => {
+  test('a slow handoff ends, and the calls that waited for it are answered', LONG, async () => {
     const world = await World.start(1, { count: 8, loseMs: 1500 });
     world.load();
     world.join('h1');
@@ -114,7 +118,7 @@ describe('joins and leaves', () => {
   });
 
   // gh_riak_core_155
-  test('calls that are made before any host has started wait for one', async () => {
+  test('calls that are made before any host has started wait for one', LONG, async () => {
     const world = new World();
     world.sim.addNode('c');
     world.load();
@@ -125,7 +129,7 @@ describe('joins and leaves', () => {
     expect(world.failures).toEqual([]);
   });
 
-  test('a host whose record does not spread is not overlooked by claims', SWEEP, async () => {
+  test('a host whose record does not spread is not overlooked by claims', LONG_SWEEP, async () => {
     const world = await World.start(3);
     world.sim.addNode('late', { seeds: ['c'] });
     await world.sim.runAsync(500);
@@ -162,7 +166,7 @@ describe('crashes', () => {
   );
 
   // verify_down
-  test('a host joins while another is down, and nothing waits for an operator', async () => {
+  test('a host joins while another is down, and nothing waits for an operator', LONG, async () => {
     const world = await World.start(3);
     const own = world.shardsOf('h0');
     world.load();
@@ -172,7 +176,7 @@ describe('crashes', () => {
     await finish(world, own);
   });
 
-  test('a shard whose receiver dies before it replies returns with its state', async () => {
+  test('a shard whose receiver dies before it replies returns with its state', LONG, async () => {
     const world = await World.start(2);
     world.load();
     await world.sim.runAsync(500);
@@ -188,7 +192,7 @@ describe('crashes', () => {
     await finish(world);
   });
 
-  test('a sender that dies in a handoff loses only its own shards', async () => {
+  test('a sender that dies in a handoff loses only its own shards', LONG, async () => {
     const world = await World.start(3, { loseMs: 20 });
     const own = world.shardsOf('h0');
     world.load();
@@ -236,17 +240,21 @@ describe('quorum and partitions', () => {
     await world.ask('a');
   });
 
-  test('hosts that fall below the quorum keep their state until it is back, also when they are restarted', async () => {
-    const world = await World.start(3, { quorum: 3 });
-    world.load();
-    await world.sim.runAsync(500);
-    await world.leave('h0');
-    await world.sim.runAsync(500);
-    expect(new Set(world.owners())).toEqual(new Set(['']));
-    await world.leave('h1');
-    for (const name of hosts(2)) world.join(name);
-    await finish(world);
-  });
+  test(
+    'hosts that fall below the quorum keep their state until it is back, also when they are restarted',
+    LONG,
+    async () => {
+      const world = await World.start(3, { quorum: 3 });
+      world.load();
+      await world.sim.runAsync(500);
+      await world.leave('h0');
+      await world.sim.runAsync(500);
+      expect(new Set(world.owners())).toEqual(new Set(['']));
+      await world.leave('h1');
+      for (const name of hosts(2)) world.join(name);
+      await finish(world);
+    },
+  );
 
   // SplitBrainResolverIntegrationSpec
   // Guarantee shard-4
@@ -270,7 +278,7 @@ describe('quorum and partitions', () => {
     },
   );
 
-  test('with quorum 5, no side of 4:4 serves, and no state is lost', SWEEP, async () => {
+  test('with quorum 5, no side of 4:4 serves, and no state is lost', LONG_SWEEP, async () => {
     const world = await World.start(8, { quorum: 5 });
     world.load('c', sweep(2, 4));
     await world.sim.runAsync(1000);
@@ -283,7 +291,7 @@ describe('quorum and partitions', () => {
     await finish(world);
   });
 
-  test('a host that was blocked for longer than its lease keeps its shards open', async () => {
+  test('a host that was blocked for longer than its lease keeps its shards open', LONG, async () => {
     const world = await World.start(3, { quorum: 3, profile: 'lan' });
     world.load();
     await world.sim.runAsync(1000);
@@ -312,7 +320,7 @@ describe('quorum and partitions', () => {
   // IndirectlyConnected3NodeSpec, ConvergenceSpec
   test(
     'two hosts that reach each other only through a third never share a shard, and settled() waits',
-    SWEEP,
+    LONG_SWEEP,
     async () => {
       const world = await World.start(2);
       const mend = world.sim.rule(({ from, to }) => ([from, to].sort().join() === 'h0,h2' ? 'drop' : undefined));
@@ -328,7 +336,7 @@ describe('quorum and partitions', () => {
 
 describe('singletons', () => {
   // ClusterSingletonManagerLeaveSpec, ClusterSingletonManagerLeave2Spec
-  test('a slow lose ends before the next gain, also when the two oldest hosts leave together', async () => {
+  test('a slow lose ends before the next gain, also when the two oldest hosts leave together', LONG, async () => {
     const world = await World.start(4, { isSingleton: true, loseMs: 1000 });
     expect(world.owners()).toEqual(['h0']);
     world.load();
@@ -340,7 +348,7 @@ describe('singletons', () => {
   });
 
   // ClusterSingletonManagerChaosSpec
-  test('when the three oldest of six hosts crash, one instance follows', async () => {
+  test('when the three oldest of six hosts crash, one instance follows', LONG, async () => {
     const world = await World.start(6, { isSingleton: true });
     for (const name of hosts(3)) world.crash(name);
     await world.sim.runAsync(10_000);

@@ -5,7 +5,7 @@ import { DELETED } from '../../src/sim/chaos/history.ts';
 import { drawSchedule } from '../../src/sim/chaos/schedule.ts';
 import { randomChaosScale, runChaosTrial } from '../../src/sim/trial/chaos-trial.ts';
 import { LONG_SWEEP } from '../helpers/long.ts';
-import { SWEEP, sweep } from '../helpers/sweep.ts';
+import { sweep } from '../helpers/sweep.ts';
 
 const [A, B] = ['a#1', 'b#1'];
 const view = (processId, changes = {}) => ({
@@ -91,7 +91,7 @@ describe('chaos trials', () => {
     [3112, 'a member with the right time starts on such a side'],
     [3724, 'a member that was paused spreads the leave of an earlier process'],
   ] as const;
-  it.each(regressions.slice(0, sweep(1, 3)))('seed %i passes: %s', SWEEP, async (seed) =>
+  it.each(regressions.slice(0, sweep(1, 3)))('seed %i passes: %s', LONG_SWEEP, async (seed) =>
     expect((await runChaosTrial(seed)).problem).toBeUndefined(),
   );
 

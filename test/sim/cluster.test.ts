@@ -136,7 +136,7 @@ describe('the Cluster of a simulated node', () => {
 });
 
 describe('the maps of a simulated Cluster', () => {
-  it('simulated clusters have real replicated maps in virtual time, and a test can look inside', async () => {
+  it('simulated clusters have real replicated maps in virtual time, and a test can look inside', LONG, async () => {
     const { sim, clusters } = await together(3, { seed: 6 });
     const maps = clusters.map((cluster) => cluster.map('config', { antiEntropyIntervalMs: 2000 }));
     const [a, b, c] = maps as [ClusterMap, ClusterMap, ClusterMap];
@@ -184,7 +184,7 @@ describe('virtual time', () => {
     expect(order).toEqual(['100 5100', '200 5200', '300 5300']);
   });
 
-  it('promises that settle in between do not change the run when no program waits', async () => {
+  it('promises that settle in between do not change the run when no program waits', LONG, async () => {
     const run = async (isAsync: boolean): Promise<string[]> => {
       const lines: string[] = [];
       const sim = new Simulation({ seed: 5, network: { loss: 0.1 }, trace: (line) => lines.push(line) });

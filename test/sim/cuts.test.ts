@@ -25,7 +25,7 @@ it.each([55, 101])(
   },
 );
 
-it('a member that has declared a single other one dead while it was cut off finds it again', async () => {
+it('a member that has declared a single other one dead while it was cut off finds it again', LONG, async () => {
   expect((await runCutTrial(181)).problem).toBeUndefined();
 });
 
@@ -37,7 +37,7 @@ it(
   },
 );
 
-it('the health score from a cut does not delay the detection of a death just after it', async () => {
+it('the health score from a cut does not delay the detection of a death just after it', LONG, async () => {
   expect((await runCutTrial(927)).problem).toBeUndefined();
 });
 

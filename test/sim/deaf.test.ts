@@ -12,6 +12,7 @@ test.each([
   ['lan', 10_000],
 ] as const)(
   'a %s member that missed the refutation of a death learns soon that the other one is alive',
+  LONG,
   (profile, limitMs) => {
     for (let seed = 1; seed <= 20; seed++) {
       const sim = new Simulation({ seed, profile });

@@ -1,3 +1,4 @@
+// @module-tag long
 // What a join and an idle period cost the full members of three zones.
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { Layers } from '../../src/protocol/layer-runner/layers.ts';

@@ -10,6 +10,7 @@ import { UnverifiedMembers } from '../../src/protocol/table/unverified-members.t
 import { type SimNode, Simulation } from '../../src/sim/index.ts';
 import { bytesOf } from '../../src/util/bytes.ts';
 import { REPAIR_BIT, START_BIT, STATUS, WATCH_BIT } from '../../src/wire/constants.ts';
+import { LONG } from '../helpers/long.ts';
 
 const MEMBERLIST = { tuning: { extensions: false } };
 
@@ -65,6 +66,7 @@ describe('layers in a mixed cluster', () => {
 
   it.each([1, 2, 3, 4, 5, 6])(
     'members that met through memberlist share a map after their first probe (seed %d)',
+    LONG,
     (seed) => {
       const sim = new Simulation({ seed });
       sim.addNodes(20, 'plain', MEMBERLIST);

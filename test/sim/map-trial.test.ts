@@ -4,7 +4,7 @@ import { describe, expect, it } from 'vitest';
 import { hasNativeClass } from '../../src/kernels/native.ts';
 import { runMapTrial } from '../../src/sim/index.ts';
 import { MapStore } from '../../src/state/store/map-store.ts';
-import { LONG } from '../helpers/long.ts';
+import { LONG, LONG_SWEEP } from '../helpers/long.ts';
 import { SWEEP, sweep } from '../helpers/sweep.ts';
 
 /**
@@ -23,7 +23,7 @@ describe('a replicated map', () => {
     },
   );
 
-  it("a replicated map keeps its promises although one member lies about the others' writes", () => {
+  it("a replicated map keeps its promises although one member lies about the others' writes", LONG, () => {
     const { problem, details } = runMapTrial(1, { hasLiar: true });
     expect(problem).toBeUndefined();
     expect(details?.filter((line) => line.includes('n0 lies')).length).toBeGreaterThan(100);
@@ -31,7 +31,7 @@ describe('a replicated map', () => {
 
   it.skipIf(!hasNativeClass('MemberTable'))(
     'a replicated map does the same on native kernels, TypeScript kernels and a mix',
-    SWEEP,
+    LONG_SWEEP,
     () => {
       const backends = sweep<('native' | 'js' | 'mixed')[]>(['native', 'mixed'], ['native', 'js', 'mixed']);
       const reports = backends.map((backend) => runMapTrial(sweep(23, 3), { backend }));

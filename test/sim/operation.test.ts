@@ -3,9 +3,9 @@ import { once } from 'node:events';
 import { describe, expect, it } from 'vitest';
 import { Simulation } from '../../src/sim/index.ts';
 import { textOf } from '../../src/util/bytes.ts';
-import { LONG_SWEEP } from '../helpers/long.ts';
+import { LONG, LONG_SWEEP } from '../helpers/long.ts';
 import { joined } from '../helpers/simulations.ts';
-import { SWEEP, sweep } from '../helpers/sweep.ts';
+import { sweep } from '../helpers/sweep.ts';
 
 const REJOIN_MS = 30_000;
 
@@ -120,14 +120,18 @@ describe('finding the way back', () => {
     ['crash', 0, 3],
     ['crash', 10 * 60_000, 3],
     ['leave', 45_000, sweep(30, 60)],
-  ])('a seed without seeds is back within 5 s: %s, down for %i ms, %i members', SWEEP, async (how, downMs, count) => {
-    const sim = await formed(['seed', ...Array.from({ length: count - 1 }, (_, i) => `n${i}`)]);
-    if (how === 'leave') await sim.cluster('seed').leave();
-    else sim.crash('seed');
-    sim.run(downMs);
-    sim.restart('seed');
-    expect(sim.until(() => sim.isConverged(), 2 * REJOIN_MS)).toBeLessThan(5000);
-  });
+  ])(
+    'a seed without seeds is back within 5 s: %s, down for %i ms, %i members',
+    LONG_SWEEP,
+    async (how, downMs, count) => {
+      const sim = await formed(['seed', ...Array.from({ length: count - 1 }, (_, i) => `n${i}`)]);
+      if (how === 'leave') await sim.cluster('seed').leave();
+      else sim.crash('seed');
+      sim.run(downMs);
+      sim.restart('seed');
+      expect(sim.until(() => sim.isConverged(), 2 * REJOIN_MS)).toBeLessThan(5000);
+    },
+  );
 
   it(
     'a partition heals within two rejoin intervals, without a seed and with many failed names',
@@ -147,7 +151,7 @@ describe('finding the way back', () => {
     },
   );
 
-  it('a partition that outlasts the memory of failed members heals through the seed', SWEEP, async () => {
+  it('a partition that outlasts the memory of failed members heals through the seed', LONG_SWEEP, async () => {
     const cutOff = sweep(['b'], ['b', 'c']);
     const sim = await formed(['seed', 'a', ...cutOff], { profile: 'wan' });
     const heal = sim.partition(cutOff);
@@ -159,7 +163,7 @@ describe('finding the way back', () => {
     expect(sim.until(() => sim.isConverged(), 10 * REJOIN_MS)).toBeLessThan(2 * REJOIN_MS);
   });
 
-  it('a seed that is down gets a bounded number of connections, and a live one gets none', async () => {
+  it('a seed that is down gets a bounded number of connections, and a live one gets none', LONG, async () => {
     const sim = await formed(['seed', ...Array.from({ length: 39 }, (_, i) => `n${i}`)], {
       tuning: { pushPullIntervalMs: 0 },
     });
@@ -182,7 +186,7 @@ describe('finding the way back', () => {
 describe('a member that only TCP reaches', () => {
   const stateOf = (sim, name) => sim.node(name).events.findLast(({ type }) => type === 'reachability')?.state;
 
-  it.each(['from its start', 'later'])('stays alive and knows it, when its UDP is blocked %s', async (when) => {
+  it.each(['from its start', 'later'])('stays alive and knows it, when its UDP is blocked %s', LONG, async (when) => {
     const sim = await formed(['seed', 'a', 'b']);
     const story = recorded(sim.cluster('seed'), 'dead');
     const block = () =>

@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest';
 import { Simulation } from '../../src/sim/index.ts';
 import { runOverloadTrial } from '../../src/sim/trial/overload-trial.ts';
-import { LONG_SWEEP } from '../helpers/long.ts';
-import { SWEEP, seedsTo, sweep } from '../helpers/sweep.ts';
+import { LONG, LONG_SWEEP } from '../helpers/long.ts';
+import { seedsTo, sweep } from '../helpers/sweep.ts';
 
 function sharing(members: number, seed = 1) {
   const sim = new Simulation({ seed, history: 0 });
@@ -29,11 +29,11 @@ it.each([0, -1, Number.NaN])('%d cores are refused', (cores) => {
   expect(() => new Simulation().shareCpu(cores)).toThrow('cores: expected a number above 0');
 });
 
-it.each(seedsTo(sweep(2, 10)))('a cluster agrees and is idle soon after an overload (seed %i)', SWEEP, (seed) => {
+it.each(seedsTo(sweep(2, 10)))('a cluster agrees and is idle soon after an overload (seed %i)', LONG_SWEEP, (seed) => {
   expect(runOverloadTrial(seed).problem).toBeUndefined();
 });
 
-it.each([98, 479])('the pauses that killed members had announced are awaited once (seed %i)', (seed) => {
+it.each([98, 479])('the pauses that killed members had announced are awaited once (seed %i)', LONG, (seed) => {
   expect(runOverloadTrial(seed).problem).toBeUndefined();
 });
 

@@ -18,7 +18,7 @@ import { HASH_START, hash32 } from '../../src/util/hash.ts';
 import { Keyring } from '../../src/wire/keyring.ts';
 import { LONG_SWEEP } from '../helpers/long.ts';
 import { acquainted, joined } from '../helpers/simulations.ts';
-import { SWEEP, sweep } from '../helpers/sweep.ts';
+import { sweep } from '../helpers/sweep.ts';
 
 const backends = hasNativeClass('MemberTable') ? (['js', 'native', 'mixed'] as const) : (['js'] as const);
 
@@ -89,7 +89,7 @@ describe('the simulator', () => {
     expect(took).toBeLessThan(12_000);
   });
 
-  it('a quiet cluster with 1 % packet loss declares nobody dead in ten minutes', SWEEP, () => {
+  it('a quiet cluster with 1 % packet loss declares nobody dead in ten minutes', LONG_SWEEP, () => {
     const sim = new Simulation({ seed: 4, network: { loss: 0.01 } });
     const deaths = FalsePositiveChecker.of(sim, 0);
     sim.check(deaths);

@@ -10,6 +10,7 @@ import type { Simulation } from '../../src/sim/index.ts';
 import { STATUS } from '../../src/wire/constants.ts';
 import { encodeTags } from '../../src/wire/tags.ts';
 import { zoneTags } from '../../src/wire/zone.ts';
+import { LONG } from '../helpers/long.ts';
 import { aliveBytes, suspectBytes } from '../helpers/messages.ts';
 import { zonedCluster } from '../helpers/zones.ts';
 
@@ -23,7 +24,7 @@ function declaredDead(sim: Simulation): Set<string> {
 test.each([
   ['hearsay members', {}],
   ['memberlist members', { extensions: false }],
-])('%s without a zone cannot make a member of a zone dead', (_, tuning) => {
+])('%s without a zone cannot make a member of a zone dead', LONG, (_, tuning) => {
   const { sim, lines } = zonedCluster({ sizes: [5, 5] });
   sim.addNodes(3, 'none-', { tuning });
   sim.joinAll();
@@ -100,7 +101,7 @@ test('when all relays of a zone pass nothing on, its updates arrive all the same
   sim.until(() => sim.isConverged(), 300_000);
 });
 
-test('a flood of updates in one zone crosses the line only in part', () => {
+test('a flood of updates in one zone crosses the line only in part', LONG, () => {
   const { sim, lines } = zonedCluster({ sizes: [4, 4] });
   sim.run(5000);
   const { engine, address } = sim.node('rome-0');

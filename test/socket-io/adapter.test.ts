@@ -91,26 +91,32 @@ describe.each(['broadcast', 'publish'] as const)('the Socket.IO adapter via %s()
     return { adapter, events, warnings };
   }
 
-  it('finds the servers of known members without a call of init()', async () => {
+  it('finds the servers of known members without a call of init()', LONG, async () => {
     const servers = (await startNodes(['a', 'b'])).map(serve);
     await expect.poll(() => Promise.all(servers.map(({ adapter }) => adapter.serverCount())), POLL).toEqual([2, 2]);
   });
 
-  it('a server that has just started waits for the others, with the arguments as they were at the call', async () => {
-    const [a, b] = await startNodes(['a', 'b']);
-    // Discovery gives up after 2 s, which a busy machine can exceed.
-    const ask = b.ask.bind(b) as (members: string[], data: string, options: object) => Promise<never>;
-    const patient: typeof ask = (members, data, options) => ask(members, data, { ...options, timeoutMs: TIMEOUT_MS });
-    vi.spyOn(b, 'ask').mockImplementationOnce(patient as never);
-    const [one, two] = [serve(a), serve(b)];
-    const list = [Buffer.of(1)];
-    const responses = new Promise((resolve) => two.adapter.serverSideEmit([list, (...all: unknown[]) => resolve(all)]));
-    list.pop()?.fill(0);
-    expect(await two.adapter.serverCount()).toBe(2);
-    await expect.poll(() => one.events[0], POLL).toEqual([Buffer.of(1)]);
-    (one.events[1] as (reply: string) => void)('reply');
-    expect(await responses).toEqual([null, ['reply']]);
-  });
+  it(
+    'a server that has just started waits for the others, with the arguments as they were at the call',
+    LONG,
+    async () => {
+      const [a, b] = await startNodes(['a', 'b']);
+      // Discovery gives up after 2 s, which a busy machine can exceed.
+      const ask = b.ask.bind(b) as (members: string[], data: string, options: object) => Promise<never>;
+      const patient: typeof ask = (members, data, options) => ask(members, data, { ...options, timeoutMs: TIMEOUT_MS });
+      vi.spyOn(b, 'ask').mockImplementationOnce(patient as never);
+      const [one, two] = [serve(a), serve(b)];
+      const list = [Buffer.of(1)];
+      const responses = new Promise((resolve) =>
+        two.adapter.serverSideEmit([list, (...all: unknown[]) => resolve(all)]),
+      );
+      list.pop()?.fill(0);
+      expect(await two.adapter.serverCount()).toBe(2);
+      await expect.poll(() => one.events[0], POLL).toEqual([Buffer.of(1)]);
+      (one.events[1] as (reply: string) => void)('reply');
+      expect(await responses).toEqual([null, ['reply']]);
+    },
+  );
 
   it('finds a server whose member joins later, and sends a burst in few broadcasts', LONG, async () => {
     const [a, b] = [await startNode('a'), await startNode('b')];
@@ -125,7 +131,7 @@ describe.each(['broadcast', 'publish'] as const)('the Socket.IO adapter via %s()
     expect(batches).toBeLessThan(20);
   });
 
-  it('warns of an invalid batch, of missed batches, and of events that it cannot serialize or send', async () => {
+  it('warns of an invalid batch, of missed batches, and of events that it cannot serialize or send', LONG, async () => {
     const [a, b] = await startNodes(['a', 'b']);
     const { adapter, events, warnings } = serve(b);
     for (const batch of ['junk', 'junk', batchOf(1, emitOf('first')), batchOf(4, emitOf('fourth'))])
@@ -142,14 +148,18 @@ describe.each(['broadcast', 'publish'] as const)('the Socket.IO adapter via %s()
       );
   });
 
-  it('refuses a missing cluster, an unknown option, and a second server on the same member and topic', async () => {
-    const cluster = await startNode('a');
-    expect(() => createAdapter(undefined as never)).toThrow(/cluster: expected a member/);
-    expect(() => createAdapter(cluster as never, { key: 'x' } as never)).toThrow(/key/);
-    expect(() => createAdapter(cluster as never, { via: 'x' } as never)).toThrow(/via: expected/);
-    const { adapter } = serve(cluster);
-    expect(() => serve(cluster)).toThrow(/another Socket.IO server/);
-    await adapter.close();
-    expect(await serve(cluster).adapter.serverCount()).toBe(1);
-  });
+  it(
+    'refuses a missing cluster, an unknown option, and a second server on the same member and topic',
+    LONG,
+    async () => {
+      const cluster = await startNode('a');
+      expect(() => createAdapter(undefined as never)).toThrow(/cluster: expected a member/);
+      expect(() => createAdapter(cluster as never, { key: 'x' } as never)).toThrow(/key/);
+      expect(() => createAdapter(cluster as never, { via: 'x' } as never)).toThrow(/via: expected/);
+      const { adapter } = serve(cluster);
+      expect(() => serve(cluster)).toThrow(/another Socket.IO server/);
+      await adapter.close();
+      expect(await serve(cluster).adapter.serverCount()).toBe(1);
+    },
+  );
 });

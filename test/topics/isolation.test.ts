@@ -123,7 +123,7 @@ describe.each(Object.entries(VERBS))('%s()', (verb, send) => {
     expect((await long).delivered).toBe(2);
   });
 
-  it('leave() finishes a message of 4 MB at 50 Mbit/s', async () => {
+  it('leave() finishes a message of 4 MB at 50 Mbit/s', LONG, async () => {
     const { sim, sender, heard } = await warm(3, { network: { bandwidth: 6250, queueBytes: 2 ** 24 }, profile: 'lan' });
     await send(sender, 't', stamped(sim, 7, 4_000_000));
     await sender.leave({ timeoutMs: 30_000 });
@@ -223,7 +223,7 @@ describe('broadcasts in parts', () => {
     },
   );
 
-  it('do not wait for a member without TCP, and reach it again afterwards', async () => {
+  it('do not wait for a member without TCP, and reach it again afterwards', LONG, async () => {
     const { sim, victim, healthy, send, heal } = await troubled(4, dropTcp);
     expect(await send(40)).toEqual(range(40).map(() => 2));
     for (const { lateMs } of healthy) expect(Math.max(...lateMs)).toBeLessThan(550);
@@ -254,13 +254,13 @@ describe('broadcasts in parts', () => {
     expect(worstMs.filter((ms) => ms >= 500)).toEqual([]);
   });
 
-  it('keep their order at a member on a slow link', async () => {
+  it('keep their order at a member on a slow link', LONG, async () => {
     const { victim, send } = await troubled(4, slowLink);
     await send(4, 500_000, { order: 'sender' });
     expect([victim.ids, victim.gaps]).toEqual([range(4), []]);
   });
 
-  it('are dropped whole for a member that is 16 MiB behind', async () => {
+  it('are dropped whole for a member that is 16 MiB behind', LONG, async () => {
     const { victim, send } = await troubled(3, slowLink);
     expect(await send(3, 9_000_000)).toEqual([2, 2, 1]);
     expect([victim.ids, victim.gaps.includes('loss')]).toEqual([[0, 1], true]);
@@ -288,7 +288,7 @@ it.each([undefined, 't'])(
   },
 );
 
-it('30 key rotations fail no message and cause no warning, although TCP retransmits', async () => {
+it('30 key rotations fail no message and cause no warning, although TCP retransmits', LONG, async () => {
   const { sim, clusters, warnings } = await scene(3, {}, () => ({
     tuning: { keyring: Keyring.create([], new Uint8Array(16)) },
   }));

@@ -4,6 +4,7 @@ import { idOf } from '../../src/layers/broadcast/id.ts';
 import { OUTLET_BYTES_MAX } from '../../src/topics/outlet.ts';
 import { countMessages, parseChanges } from '../../src/topics/wire.ts';
 import { textOf } from '../../src/util/bytes.ts';
+import { LONG } from '../helpers/long.ts';
 import { dropTcp, listen, range, scene, stamped } from './scene.ts';
 
 const linksOf = async (cluster) => {
@@ -78,20 +79,24 @@ it('a member gets no byte of other topics, and one without subscriptions keeps n
   ]);
 });
 
-it('a blocked subscriber gets a gap beyond its buffer, both sides warn, and the others wait only once', async () => {
-  const { sim, clusters, warnings } = await scene(3);
-  const [healthy, blocked] = clusters.slice(1).map((cluster) => listen(sim, cluster, 't'));
-  await clusters[0].publish('t', stamped(sim, 0));
-  await sim.runAsync(100);
-  sim.block('n2', 5000);
-  const [count, startMs] = [Math.ceil((1.1 * OUTLET_BYTES_MAX) / 1e6), sim.nowMs];
-  for (const i of range(count)) await clusters[0].publish('t', stamped(sim, i + 1, 1e6));
-  expect(sim.nowMs - startMs).toBeLessThan(500);
-  await sim.runAsync(6000);
-  expect([healthy.ids, healthy.gaps]).toEqual([range(count + 1), []]);
-  expect([blocked.gaps, blocked.ids.at(-1)]).toEqual([['overflow'], count]);
-  expect(warnings).toEqual([['HEARSAY_SLOW_SUBSCRIBER'], [], ['HEARSAY_SLOW_SUBSCRIBER']]);
-});
+it(
+  'a blocked subscriber gets a gap beyond its buffer, both sides warn, and the others wait only once',
+  LONG,
+  async () => {
+    const { sim, clusters, warnings } = await scene(3);
+    const [healthy, blocked] = clusters.slice(1).map((cluster) => listen(sim, cluster, 't'));
+    await clusters[0].publish('t', stamped(sim, 0));
+    await sim.runAsync(100);
+    sim.block('n2', 5000);
+    const [count, startMs] = [Math.ceil((1.1 * OUTLET_BYTES_MAX) / 1e6), sim.nowMs];
+    for (const i of range(count)) await clusters[0].publish('t', stamped(sim, i + 1, 1e6));
+    expect(sim.nowMs - startMs).toBeLessThan(500);
+    await sim.runAsync(6000);
+    expect([healthy.ids, healthy.gaps]).toEqual([range(count + 1), []]);
+    expect([blocked.gaps, blocked.ids.at(-1)]).toEqual([['overflow'], count]);
+    expect(warnings).toEqual([['HEARSAY_SLOW_SUBSCRIBER'], [], ['HEARSAY_SLOW_SUBSCRIBER']]);
+  },
+);
 
 it('a subscriber that never had TCP gets a gap, both sides warn, and messages arrive once TCP works', async () => {
   const { sim, clusters, warnings } = await scene(2);
@@ -108,7 +113,7 @@ it('a subscriber that never had TCP gets a gap, both sides warn, and messages ar
   expect(heard.ids).toEqual([1]);
 });
 
-it('bad arguments get a clear error, and affect no other message', async () => {
+it('bad arguments get a clear error, and affect no other message', LONG, async () => {
   const {
     sim,
     clusters: [a, b],

@@ -7,6 +7,7 @@ import { HeartbeatTable, type HeartbeatTableShape, ONE_ROW } from '../../src/tra
 import { type NativeUdpConstructor, nativeUdp } from '../../src/transport/native.ts';
 import { BatchedSocket } from '../../src/transport/udp-batched.ts';
 import { Prng } from '../../src/util/prng.ts';
+import { LONG } from '../helpers/long.ts';
 
 const LOCALHOST = Uint8Array.of(127, 0, 0, 1);
 const THREE_ROWS = { rows: 3, packetBytes: 16, firstIp: 0x7f000001, stepMs: 1 };
@@ -40,7 +41,7 @@ async function setUp(shape: HeartbeatTableShape, onAlarm = () => {}) {
 describe.runIf(nativeUdp() !== undefined && process.platform === 'linux')(
   "the addon's heartbeat heartbeatTable",
   () => {
-    it.each([ONE_ROW, THREE_ROWS])('with $rows rows does what its twin does', async (shape) => {
+    it.each([ONE_ROW, THREE_ROWS])('with $rows rows does what its twin does', LONG, async (shape) => {
       const { socket, heartbeatTable, seen, send, peer } = await setUp(shape);
       const twin = new HeartbeatTable(shape);
       const keepers = Array.from({ length: shape.rows }, (_, row) => [heartbeatTable.keeper(row), twin.keeper(row)]);

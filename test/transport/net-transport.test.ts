@@ -9,6 +9,7 @@ import type { StreamConnection, TransportHandlers } from '../../src/transport/tr
 import type { Address } from '../../src/util/address.ts';
 import { concatBytes } from '../../src/util/bytes.ts';
 import { IDLE_HANDLERS } from '../helpers/fake-transport.ts';
+import { LONG } from '../helpers/long.ts';
 import { HAS_LOOPBACK_RANGE } from '../helpers/loopback.ts';
 import { ip } from './packet-socket.contract.ts';
 
@@ -261,7 +262,7 @@ describe('streams', () => {
     expect(heard).toBe(1);
   });
 
-  it('a stream reads no more than its user asks for', async () => {
+  it('a stream reads no more than its user asks for', LONG, async () => {
     const server = await start();
     const client = await rawClient(server.address);
     const stream = await server.streams.next();

@@ -215,36 +215,40 @@ describe.runIf(nativeUdp() !== undefined)("the addon's socket", () => {
     },
   );
 
-  it('with allowedCidrs passes on all joins and all datagrams from outside, for the engine to check', async () => {
-    const { native, twin, filtering, peer, send, ping, fromPeer } = await setUp(KEY, '', 12, PRIVATE);
-    const outsider = await socketAt(OUTSIDE, peer.port);
-    const death = deadBytes('m1', 2, PEER, EVIDENCE.confirmed);
-    const outsideAlive = (name) => fromPeer(aliveBytes(name, OUTSIDE, { ...FAST, port: 101, incarnation: 3 }));
-    const steps = [
-      ['the ping that verifies the peer', ping(1), 'passed on'],
-      ['a ping', ping(2), 'finished'],
-      ['a ping from outside', ping(3), 'refused', outsider],
-      ['an update', fromPeer(member(1, { incarnation: 2, meta: bytesOf('new') })), 'finished'],
-      ['a death from outside', death, 'refused', outsider],
-      ['a death', death, 'finished'],
-      ['a return at an address outside', outsideAlive('m1'), 'refused'],
-      ['a join at an address outside', outsideAlive('stranger'), 'refused'],
-      ['a join from outside', fromPeer(member(12)), 'refused', outsider],
-      ['a join', fromPeer(member(13)), 'passed on'],
-    ];
-    native.seen.events.length = twin.seen.events.length = filtering.seen.events.length = 0;
-    for (const [what, message, outcome, from] of steps) {
-      const { refusedByCidr } = native.engine.stats;
-      const isFinished = await send(twin.envelope.encode(message, message[0] !== MESSAGE.ping).slice(), from);
-      const isRefused = native.engine.stats.refusedByCidr > refusedByCidr;
-      expect(isFinished ? 'finished' : isRefused ? 'refused' : 'passed on', what).toBe(outcome);
-      expectSameBytes(native, twin);
-    }
-    expect(native.seen.events).toEqual(['update m1', 'dead m1', 'join m13']);
-    expect(stateOf(native)).toEqual(stateOf(twin));
-    const resultOf = ({ engine, seen }) => [engine.members(), engine.stats.refusedByCidr, seen.events];
-    expect(resultOf(native)).toEqual(resultOf(filtering));
-  });
+  it(
+    'with allowedCidrs passes on all joins and all datagrams from outside, for the engine to check',
+    LONG,
+    async () => {
+      const { native, twin, filtering, peer, send, ping, fromPeer } = await setUp(KEY, '', 12, PRIVATE);
+      const outsider = await socketAt(OUTSIDE, peer.port);
+      const death = deadBytes('m1', 2, PEER, EVIDENCE.confirmed);
+      const outsideAlive = (name) => fromPeer(aliveBytes(name, OUTSIDE, { ...FAST, port: 101, incarnation: 3 }));
+      const steps = [
+        ['the ping that verifies the peer', ping(1), 'passed on'],
+        ['a ping', ping(2), 'finished'],
+        ['a ping from outside', ping(3), 'refused', outsider],
+        ['an update', fromPeer(member(1, { incarnation: 2, meta: bytesOf('new') })), 'finished'],
+        ['a death from outside', death, 'refused', outsider],
+        ['a death', death, 'finished'],
+        ['a return at an address outside', outsideAlive('m1'), 'refused'],
+        ['a join at an address outside', outsideAlive('stranger'), 'refused'],
+        ['a join from outside', fromPeer(member(12)), 'refused', outsider],
+        ['a join', fromPeer(member(13)), 'passed on'],
+      ];
+      native.seen.events.length = twin.seen.events.length = filtering.seen.events.length = 0;
+      for (const [what, message, outcome, from] of steps) {
+        const { refusedByCidr } = native.engine.stats;
+        const isFinished = await send(twin.envelope.encode(message, message[0] !== MESSAGE.ping).slice(), from);
+        const isRefused = native.engine.stats.refusedByCidr > refusedByCidr;
+        expect(isFinished ? 'finished' : isRefused ? 'refused' : 'passed on', what).toBe(outcome);
+        expectSameBytes(native, twin);
+      }
+      expect(native.seen.events).toEqual(['update m1', 'dead m1', 'join m13']);
+      expect(stateOf(native)).toEqual(stateOf(twin));
+      const resultOf = ({ engine, seen }) => [engine.members(), engine.stats.refusedByCidr, seen.events];
+      expect(resultOf(native)).toEqual(resultOf(filtering));
+    },
+  );
 
   it.each([
     ['answers the pings of the ring successor', 0, true],

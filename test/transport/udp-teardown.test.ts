@@ -6,6 +6,7 @@ import { describe, expect, it } from 'vitest';
 import { loadNative } from '../../src/kernels/native.ts';
 import { nativeUdp } from '../../src/transport/native.ts';
 import { BATCH_PACKETS, DESCRIPTOR, DESCRIPTORS_BYTES, SLOT_BYTES } from '../../src/transport/udp-layout.ts';
+import { LONG } from '../helpers/long.ts';
 
 const prelude = `
 const { UdpSocket } = require(${JSON.stringify(loadNative().path ?? '')});
@@ -45,7 +46,7 @@ function run(
 const clean = { status: 0, signal: null };
 
 describe.runIf(nativeUdp() !== undefined)('the end of a native socket', () => {
-  it('a process ends although its native socket is open, flooded, closing, unreferenced or closed', () => {
+  it('a process ends although its native socket is open, flooded, closing, unreferenced or closed', LONG, () => {
     expect(run('open(() => {}); process.exit(0)')).toMatchObject(clean);
     expect(run('flood(); setImmediate(() => process.exit(0))')).toMatchObject(clean);
     expect(run('flood().close()')).toMatchObject(clean);
@@ -108,7 +109,7 @@ describe.runIf(nativeUdp() !== undefined)('the end of a native socket', () => {
     expect(status).toBe(0);
   });
 
-  it('a worker can be terminated during a flood of packets, again and again', async () => {
+  it('a worker can be terminated during a flood of packets, again and again', LONG, async () => {
     for (let round = 0; round < 10; round++) {
       const worker = new Worker(
         `${prelude} flood(); flood(); flood(); require('node:worker_threads').parentPort.postMessage('up');`,

@@ -20,6 +20,7 @@ import {
 import { MsgpackReader } from '../../src/wire/msgpack.ts';
 import { encodeRumor, parseRumor, rumorPrefixBytes } from '../../src/wire/rumor.ts';
 import { vectors } from '../helpers/files.ts';
+import { LONG } from '../helpers/long.ts';
 import { asFields, bytesField, encoded, encodeMessage, encodePing, type Fields } from './encode.ts';
 import { mutatedFrom } from './mutated.ts';
 import type { AcceptCase, MessageCase } from './vector-types.ts';
@@ -231,7 +232,7 @@ describe('messages', () => {
     );
   });
 
-  it('random and changed bytes never throw, and results never lie outside the input', () => {
+  it('random and changed bytes never throw, and results never lie outside the input', LONG, () => {
     const samples = messages.filter((row) => row.type !== null).map((row) => fromHex(row.hex));
     const mutated = mutatedFrom(samples, 4);
     fc.assert(

@@ -4,6 +4,7 @@ import { bytesOf, fromHex, toHex } from '../../src/util/bytes.ts';
 import { REJECT } from '../../src/wire/constants.ts';
 import { MsgpackReader, MsgpackWriter } from '../../src/wire/msgpack.ts';
 import { vectors } from '../helpers/files.ts';
+import { LONG } from '../helpers/long.ts';
 
 interface Primitive {
   readonly kind: string;
@@ -222,7 +223,7 @@ describe('msgpack reader', () => {
     expect(bomb.status).toBe(REJECT.truncated);
   });
 
-  it('a skip continues where the bytes ended, however they were cut', () => {
+  it('a skip continues where the bytes ended, however they were cut', LONG, () => {
     const value = fc.letrec<{ value: string }>((tie) => ({
       value: fc.oneof(
         { maxDepth: 4 },
@@ -261,7 +262,7 @@ describe('msgpack reader', () => {
     );
   });
 
-  it('the msgpack reader never throws and never passes the end, whatever the bytes', () => {
+  it('the msgpack reader never throws and never passes the end, whatever the bytes', LONG, () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 64 }), fc.integer({ min: 0, max: 6 }), (bytes, kind) => {
         const reader = new MsgpackReader(bytes);

@@ -2,6 +2,7 @@ import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { encodeIntent, encodeSerfState, parseIntent, parseSerfState } from '../../src/wire/serf.ts';
 import { vectors } from '../helpers/files.ts';
+import { LONG } from '../helpers/long.ts';
 
 const { cases } = vectors('serf-intents');
 const intents = cases.filter(({ message }) => message !== 'pushPull');
@@ -36,7 +37,7 @@ test('a message that is cut short, or goes on, is no intent and no state', () =>
   }
 });
 
-test('damaged messages never throw, and yield only exact times', () => {
+test('damaged messages never throw, and yield only exact times', LONG, () => {
   const damage = fc.array(fc.tuple(fc.nat(), fc.nat(255)), { minLength: 1, maxLength: 4 });
   fc.assert(
     fc.property(fc.constantFrom(...cases), damage, ({ hex }, changes) => {

@@ -3,6 +3,7 @@ import { MESSAGE, REJECT } from '../../src/wire/constants.ts';
 import { encodeUserHeader } from '../../src/wire/messages.ts';
 import { StreamEnvelope } from '../../src/wire/stream.ts';
 import { LARGE_BYTES, type OpenJob, open, pack } from '../../src/wire/stream-job.ts';
+import { LONG } from '../helpers/long.ts';
 import { envelopeOptions } from './envelope-options.ts';
 
 const KEY = new Uint8Array(16).fill(7);
@@ -92,7 +93,7 @@ describe('an encrypted frame', () => {
 describe('work on streams', () => {
   const envelope = new StreamEnvelope(envelopeOptions({ compression: true, label: 'here' }));
 
-  it('a few bytes that decompress to many are not opened', () => {
+  it('a few bytes that decompress to many are not opened', LONG, () => {
     const bomb = message(30 * 1048576, true).fill(0, 64);
     const wire = envelope.wrap(bomb, true);
     expect(wire.length).toBeLessThan(LARGE_BYTES);

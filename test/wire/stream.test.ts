@@ -9,6 +9,7 @@ import { StreamEnvelope, type StreamResult } from '../../src/wire/stream.ts';
 import { parsePushPull } from '../../src/wire/stream-body.ts';
 import { STREAM_LIMITS } from '../../src/wire/stream-limits.ts';
 import { vectors } from '../helpers/files.ts';
+import { LONG } from '../helpers/long.ts';
 import { encoded } from './encode.ts';
 import { envelopeOptions, fixedNonce } from './envelope-options.ts';
 import { mutatedFrom } from './mutated.ts';
@@ -273,7 +274,7 @@ describe('stream reader', () => {
     expect([frame.code, frame.answer === '']).toEqual([REJECT.oversized, false]);
   });
 
-  it('single bytes that arrive one by one are read in linear time', () => {
+  it('single bytes that arrive one by one are read in linear time', LONG, () => {
     const message = encodePushPull(
       true,
       Array.from({ length: 4000 }, (_, i) => nodeState(`node-${i}`)),
@@ -287,7 +288,7 @@ describe('stream reader', () => {
     expect(errorOf(read(plain, true, nested, 1)).code).toBe(REJECT.truncated);
   });
 
-  it('a stream gives the same result however it is cut, and never throws', () => {
+  it('a stream gives the same result however it is cut, and never throws', LONG, () => {
     const envelopes = [plain, encrypted, new StreamEnvelope(envelopeOptions({ keys: [KEY], verifyIncoming: false }))];
     const samples = exchanges.flatMap(({ stream }) => stream.flatMap(({ hex }) => (hex ? [fromHex(hex)] : [])));
     samples.push(
@@ -317,7 +318,7 @@ describe('stream reader', () => {
     );
   });
 
-  it('a stream message is read as it was written, with all settings', () => {
+  it('a stream message is read as it was written, with all settings', LONG, () => {
     fc.assert(
       fc.property(
         fc.record({

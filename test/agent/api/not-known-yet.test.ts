@@ -6,6 +6,7 @@ import { ALONE_MS, firstContact } from '../../../src/agent/seeds/first-contact.t
 import { Catalog } from '../../../src/agent/services/catalog.ts';
 import { headline } from '../../../src/dashboard/state/health.ts';
 import { Simulation } from '../../../src/sim/index.ts';
+import { LONG } from '../../helpers/long.ts';
 import { fakeContext } from '../fake-context.ts';
 
 /** An agent on a node that has just started, with routes that answer what it knows. */
@@ -41,7 +42,7 @@ async function restart(seed, downMs) {
   return { sim, ...startAgent(sim, sim.restart('first')) };
 }
 
-test.each([100, 1000, 20_000])('an agent that was down for %i ms answers only when it knows', async (downMs) => {
+test.each([100, 1000, 20_000])('an agent that was down for %i ms answers only when it knows', LONG, async (downMs) => {
   for (const seed of [1, 2, 3]) {
     const { answers, readiness } = await restart(seed, downMs);
     expect([readiness(), await answers(), readiness()]).toEqual([503, [2, 1, true], 200]);

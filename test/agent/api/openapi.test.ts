@@ -1,3 +1,4 @@
+// @module-tag long
 import { expect, test } from 'vitest';
 import { startNode } from '../../helpers/clusters.ts';
 import { readText } from '../../helpers/files.ts';

@@ -3,6 +3,7 @@ import { expect, test } from 'vitest';
 import { KvIndex } from '../../../src/agent/consul/kv-index.ts';
 import { writeEntry } from '../../../src/agent/services/kv-store.ts';
 import { startNodes } from '../../helpers/clusters.ts';
+import { LONG } from '../../helpers/long.ts';
 import { serve } from '../api/serve.ts';
 import { ask, type Reply } from '../http/client.ts';
 
@@ -23,7 +24,7 @@ async function agents(names: string[], settings = {}) {
 
 const indexOf = ({ headers }: Reply) => Number(headers['x-consul-index']);
 
-test('a write for another datacenter or namespace is refused, and changes nothing', async () => {
+test('a write for another datacenter or namespace is refused, and changes nothing', LONG, async () => {
   const [{ send, put, get, json }] = await agents(['a']);
   expect((await put('kv/a?dc=dc1', '1')).status).toBe(200);
   expect((await send('DELETE', 'kv/a?recurse&dc=dc9')).text).toContain('No path to datacenter "dc9"');
@@ -34,7 +35,7 @@ test('a write for another datacenter or namespace is refused, and changes nothin
   expect([(await get('kv/a?raw')).text, await json('agent/services')]).toEqual(['1', {}]);
 });
 
-test('names, ids, weights and addresses that Consul allows reach other agents, in any letter case', async () => {
+test('names, ids, weights and addresses that Consul allows reach other agents, in any letter case', LONG, async () => {
   const [here, there] = await agents(['a', 'b']);
   const TaggedAddresses = { wan: { Address: '192.0.2.9', Port: 81 } };
   const ID = `shop/10.0.0.1:80/${'x'.repeat(180)}`;
@@ -51,7 +52,7 @@ test('names, ids, weights and addresses that Consul allows reach other agents, i
   expect((await here.put(`agent/service/deregister/${ID}`)).status).toBe(200);
 });
 
-test('maintenance is a check of its own at every agent, and checks of the whole member are listed', async () => {
+test('maintenance is a check of its own at every agent, and checks of the whole member are listed', LONG, async () => {
   const [here, there] = await agents(['a', 'b']);
   const ids = async (agent: Client, path: string) =>
     (await agent.json(path)).map((one: { CheckID: string }) => one.CheckID);
@@ -85,20 +86,24 @@ test('filters, node-meta and switches choose as in Consul', async () => {
   expect([(await get('coordinate/node/b')).status, indexOf(await get('coordinate/nodes')) > 0]).toEqual([404, true]);
 });
 
-test('--consul-compat gives a version and tags of Consul, and --consistent-as-stale answers ?consistent', async () => {
-  const on = { value: true, from: 'test' };
-  const [plain] = await agents(['a']);
-  const [compat] = await agents(['b'], { consulCompat: on, consistentAsStale: on });
-  expect((await plain.json('agent/self')).Config.Version).toBe('1.2.3');
-  expect((await compat.json('agent/self')).Config.Version).toBe('1.9.0+hearsay.1.2.3');
-  expect((await compat.json('agent/members'))[0].Tags).toMatchObject({ role: 'node', dc: 'dc1', vsn: '2' });
-  expect((await compat.json('agent/members?own-tags'))[0].Tags).toEqual({});
-  expect(await plain.get('kv/a?consistent')).toMatchObject({
-    status: 501,
-    text: expect.stringContaining('--consistent-as-stale'),
-  });
-  expect((await compat.get('kv/a?consistent=&wait=3000ms&filter=')).status).toBe(404);
-});
+test(
+  '--consul-compat gives a version and tags of Consul, and --consistent-as-stale answers ?consistent',
+  LONG,
+  async () => {
+    const on = { value: true, from: 'test' };
+    const [plain] = await agents(['a']);
+    const [compat] = await agents(['b'], { consulCompat: on, consistentAsStale: on });
+    expect((await plain.json('agent/self')).Config.Version).toBe('1.2.3');
+    expect((await compat.json('agent/self')).Config.Version).toBe('1.9.0+hearsay.1.2.3');
+    expect((await compat.json('agent/members'))[0].Tags).toMatchObject({ role: 'node', dc: 'dc1', vsn: '2' });
+    expect((await compat.json('agent/members?own-tags'))[0].Tags).toEqual({});
+    expect(await plain.get('kv/a?consistent')).toMatchObject({
+      status: 501,
+      text: expect.stringContaining('--consistent-as-stale'),
+    });
+    expect((await compat.get('kv/a?consistent=&wait=3000ms&filter=')).status).toBe(404);
+  },
+);
 
 test('a key has flags of 64 bits and a value of 64 KiB, and indexes follow ModifyIndex', async () => {
   const [{ send, put, get, json }] = await agents(['a']);

@@ -1,3 +1,4 @@
+// @module-tag long
 import { expect, test, vi } from 'vitest';
 import type { Network } from '../../../src/agent/view/messages.ts';
 import { startNode } from '../../helpers/clusters.ts';

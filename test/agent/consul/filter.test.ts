@@ -1,6 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { Filter } from '../../../src/agent/consul/filter.ts';
 import { startNode } from '../../helpers/clusters.ts';
+import { LONG } from '../../helpers/long.ts';
 import { serve } from '../api/serve.ts';
 import { ask } from '../http/client.ts';
 
@@ -57,7 +58,7 @@ describe('?filter=', () => {
   });
 });
 
-test('lists of services, members and checks have only what the filter wants, also while they wait', async () => {
+test('lists of services, members and checks have only what the filter wants, also while they wait', LONG, async () => {
   const cluster = await startNode('a');
   const server = await serve(cluster);
   for (const [port, role] of [

@@ -1,12 +1,13 @@
 import { expect, test } from 'vitest';
 import { startNodes } from '../../helpers/clusters.ts';
+import { LONG } from '../../helpers/long.ts';
 import { serve } from '../api/serve.ts';
 import { ask, type Reply } from '../http/client.ts';
 
 const put = (server: Awaited<ReturnType<typeof serve>>, path: string, body?: unknown): Promise<Reply> =>
   ask(server, path, { method: 'PUT', body: typeof body === 'string' ? body : JSON.stringify(body ?? '') });
 
-test('a service that is registered at one agent is found at another, as long as its checks pass', async () => {
+test('a service that is registered at one agent is found at another, as long as its checks pass', LONG, async () => {
   const [first, second] = await startNodes(['a', 'b']);
   const [here, there] = [await serve(first), await serve(second)];
   const web = { id: 'web/1', name: 'My_Web', port: 80, address: '10.9.8.7', tags: ['v2'], meta: { build: 'a1' } };
@@ -55,7 +56,7 @@ test('a new service that two programs register at the same time is there once', 
   expect(JSON.parse((await ask(server, '/v1/catalog/service/web')).text)).toHaveLength(1);
 });
 
-test('a wrong registration names every fault, and a script is never taken over HTTP', async () => {
+test('a wrong registration names every fault, and a script is never taken over HTTP', LONG, async () => {
   const [node] = await startNodes(['a']);
   const server = await serve(node);
   const refused = async (body: unknown): Promise<string> => {
@@ -78,7 +79,7 @@ test('a wrong registration names every fault, and a script is never taken over H
   expect((await put(server, '/v1/agent/check/pass/none')).status).toBe(404);
 });
 
-test('what needs consensus is refused with a sentence, and nothing is written', async () => {
+test('what needs consensus is refused with a sentence, and nothing is written', LONG, async () => {
   const [node] = await startNodes(['a']);
   const server = await serve(node);
   for (const path of ['/v1/kv/a?cas=0', '/v1/kv/a?acquire=x', '/v1/session/create', '/v1/txn/', '/v1/event/fire/x']) {

@@ -4,6 +4,7 @@ import { Names } from '../../../src/agent/dns/names.ts';
 import { DnsResponder } from '../../../src/agent/dns/responder.ts';
 import type { Registration } from '../../../src/index.ts';
 import { Simulation } from '../../../src/sim/index.ts';
+import { LONG } from '../../helpers/long.ts';
 import { zonedCluster } from '../../helpers/zones.ts';
 import { ask, catalogOf, question } from './ask.ts';
 
@@ -208,7 +209,7 @@ describe('DNS for services', () => {
 });
 
 describe('DNS for members', () => {
-  it('a member has its address and its tags, also after it has failed', async () => {
+  it('a member has its address and its tags, also after it has failed', LONG, async () => {
     const { sim, cluster, responder } = await start();
     await sim.cluster('web-1').setTags({ role: 'db' });
     await sim.untilAsync(() => cluster.member('web-1')?.tags['role'] === 'db', 5000);

@@ -8,6 +8,7 @@ import { Names } from '../../../src/agent/dns/names.ts';
 import { DnsResponder } from '../../../src/agent/dns/responder.ts';
 import { type Answer, DnsServer } from '../../../src/agent/dns/server.ts';
 import { Simulation } from '../../../src/sim/index.ts';
+import { LONG } from '../../helpers/long.ts';
 import { catalogOf, question, read } from './ask.ts';
 
 const faults: unknown[] = [];
@@ -85,7 +86,7 @@ describe('the DNS server on sockets', () => {
     expect(read(received.subarray(4 + length)).result).toBe('NXDOMAIN');
   });
 
-  it('a client that asks much and reads nothing gets no more answers than the system can hold', async () => {
+  it('a client that asks much and reads nothing gets no more answers than the system can hold', LONG, async () => {
     const { host, port } = await start(300);
     const client = connect(port, host).pause();
     const questions = 3000;

@@ -10,6 +10,7 @@ import { silentLogger } from '../../../src/cluster/events/logger.ts';
 import { resolveOptions } from '../../../src/cluster/input/resolve-options.ts';
 import { repoPath } from '../../helpers/files.ts';
 import { suiteFolder } from '../../helpers/folders.ts';
+import { LONG } from '../../helpers/long.ts';
 
 const KEY = 'AQEBAQEBAQEBAQEBAQEBAQ==';
 const folder = suiteFolder();
@@ -83,7 +84,7 @@ describe('sample files', () => {
     expect(readSample('settings.d/agent.yaml').problems).toEqual([expect.stringContaining('only JSON and HCL')]);
   });
 
-  test('web.hcl defines services and checks, in every encoding and with every line end', () => {
+  test('web.hcl defines services and checks, in every encoding and with every line end', LONG, () => {
     const { values, problems, warnings } = readSample('web.hcl');
     expect([problems, warnings]).toEqual([[], []]);
     const way = { type: 'http', method: 'POST', headers: { Host: ['shop.example.org'] }, body: '{"deep": true}\n' };

@@ -4,7 +4,7 @@ import { readDocument } from '../../../src/agent/input/document.ts';
 import { InputError } from '../../../src/agent/input/text.ts';
 import { readText } from '../../helpers/files.ts';
 import { LONG_SWEEP } from '../../helpers/long.ts';
-import { SWEEP, sweep } from '../../helpers/sweep.ts';
+import { sweep } from '../../helpers/sweep.ts';
 
 const read = (text: string): unknown => readDocument({ name: 'a.hcl', text, isDamaged: false }, () => undefined);
 const SAMPLE = readText('test/agent/input/files/web.hcl');
@@ -83,7 +83,7 @@ test('whatever is printed as HCL is read back', LONG_SWEEP, () => {
   );
 });
 
-test('a damaged file is read, or refused with a line that it has', SWEEP, () => {
+test('a damaged file is read, or refused with a line that it has', LONG_SWEEP, () => {
   const piece = fc.oneof(
     fc.constantFrom(...'{ } [ ] = , " \\ \n # // /* */ << <<- EOT $\u007b \\u \\x \\U 0x 1e - . true'.split(' ')),
     fc.string({ unit: 'binary', maxLength: 3 }),

@@ -4,6 +4,7 @@ import { beforeEach, describe, expect, test } from 'vitest';
 import type { Change, MemberColumns, Snapshot } from '../../../src/agent/view/messages.ts';
 import { View } from '../../../src/agent/view/view.ts';
 import type { MemberStatus } from '../../../src/index.ts';
+import { LONG } from '../../helpers/long.ts';
 import { contextOf, StubCluster, TestClock } from './stubs.ts';
 
 let clock: TestClock;
@@ -218,7 +219,7 @@ describe('the view', () => {
     ]);
   });
 
-  test('whoever applies all changes to a snapshot has what the next snapshot says', async () => {
+  test('whoever applies all changes to a snapshot has what the next snapshot says', LONG, async () => {
     const names = fc.constantFrom('a', 'b', 'c', 'd');
     const status = fc.constantFrom<MemberStatus>('alive', 'suspect', 'dead', 'left');
     const tags = fc.record({ zone: fc.constantFrom('x', 'y', 'z'), role: fc.constantFrom('web', 'db') });

@@ -3,6 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { memberAt } from '../../../src/cluster/events/member-at-event.ts';
 import { bytesOf } from '../../../src/util/bytes.ts';
 import { STATUS } from '../../../src/wire/constants.ts';
+import { LONG } from '../../helpers/long.ts';
 import { joined } from '../../helpers/simulations.ts';
 import { mapCluster, text, untilSame } from './simulated.ts';
 
@@ -44,7 +45,7 @@ describe('subscribe()', () => {
     expect(await whenAnOwnerLeaves(() => {})).toEqual({ count: 3000, dropped: 0, warnings: [] });
   });
 
-  it('bounds what waits for a loop that does not, and warns once', async () => {
+  it('bounds what waits for a loop that does not, and warns once', LONG, async () => {
     const outcome = await whenAnOwnerLeaves(() => new Promise(() => {}));
     expect(outcome).toEqual({ count: 1, dropped: 1975, warnings: ['HEARSAY_EVENTS_DROPPED'] });
   });

@@ -93,7 +93,7 @@ describe.each([-300_000, 300_000, -1_600_000_000_000])('a clock that is wrong by
     },
   );
 
-  it('does not make the records of a restored snapshot newer than they are', () => {
+  it('does not make the records of a restored snapshot newer than they are', LONG, () => {
     const { simulation, maps } = mapCluster(3);
     for (const key of ['kept', 'replaced', 'deleted']) maps[0]?.set(key, 'old');
     untilSame(simulation, maps);
@@ -177,7 +177,7 @@ describe('a node whose clock was ahead when it started', () => {
     expect(late.has('soon over')).toBe(false);
   });
 
-  it('a node whose clock is ahead does not end entries that others wrote for a limited time', () => {
+  it('a node whose clock is ahead does not end entries that others wrote for a limited time', LONG, () => {
     const { simulation, maps, late, setRight } = withWrongClock(60 * MINUTE_MS);
     maps[0]?.set('k', 'v', { ttlMs: 10 * MINUTE_MS });
     simulation.run(10_000);

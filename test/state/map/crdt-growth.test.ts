@@ -64,7 +64,7 @@ describe('the parts that ended processes leave in a counter', () => {
     expect(states(maps)).toEqual(maps.map(() => [1230, true]));
   });
 
-  it('stay while a member does not show that it understands sums', () => {
+  it('stay while a member does not show that it understands sums', LONG, () => {
     const { sim, maps } = afterRestarts();
     sim.addNode('old', { lacks: ['maps'] });
     sim.act('old', (engine, now) => engine.setReplicates(now, true));
@@ -73,7 +73,7 @@ describe('the parts that ended processes leave in a counter', () => {
     expect(states(maps)).toEqual(maps.map(() => [1200, false]));
   });
 
-  it('do not hide new additions after all clocks were set back by a day', () => {
+  it('do not hide new additions after all clocks were set back by a day', LONG, () => {
     const { sim, maps } = afterRestarts();
     sim.run(1.1 * HOUR_MS);
     for (const node of sim.up) node.clockErrorMs = -24 * HOUR_MS;

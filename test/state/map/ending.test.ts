@@ -1,6 +1,7 @@
 // Maps that are closed, members that leave together, and zones that are lost.
 import { describe, expect, it } from 'vitest';
 import { Prng } from '../../../src/util/prng.ts';
+import { LONG } from '../../helpers/long.ts';
 import { programs, range, text } from './simulated.ts';
 
 describe('close()', () => {
@@ -91,7 +92,7 @@ describe('four holders that leave together', () => {
     expect(map.size).toBe(60);
   });
 
-  it('warn when nobody else has the map', async () => {
+  it('warn when nobody else has the map', LONG, async () => {
     const { warnings, leave } = await filled();
     await leave();
     expect(warnings).toEqual(Array(4).fill('HEARSAY_MAP_LOST'));
@@ -114,7 +115,7 @@ describe('a lost zone', () => {
     },
   );
 
-  it('is dead after an hour, although no process of the other zone lives that long', async () => {
+  it('is dead after an hour, although no process of the other zone lives that long', LONG, async () => {
     const { sim, clusters, start } = await programs(['rome-0', 'oslo-0']);
     await sim.runAsync(3000);
     sim.crash('oslo-0');

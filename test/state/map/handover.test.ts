@@ -2,7 +2,7 @@
 import { describe, expect, it } from 'vitest';
 import { Simulation } from '../../../src/sim/index.ts';
 import { Prng } from '../../../src/util/prng.ts';
-import { LONG_SWEEP } from '../../helpers/long.ts';
+import { LONG, LONG_SWEEP } from '../../helpers/long.ts';
 import { sweep } from '../../helpers/sweep.ts';
 
 /** One process, `old`, with so many keys, on a network that takes a while to carry them. */
@@ -78,7 +78,7 @@ describe('synced()', () => {
     expect(maps[0].size).toBeLessThan(8000);
   });
 
-  it('does not trust three members that are as new as this one', async () => {
+  it('does not trust three members that are as new as this one', LONG, async () => {
     const { sim, start } = await onlyCopy(100);
     const clusters = [];
     for (let i = 0; i < 8; i++) clusters.push(await start(`new${i}`));

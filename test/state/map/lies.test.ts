@@ -82,7 +82,7 @@ describe('lies about the writes of another member', () => {
     },
   );
 
-  it("a member's writes reach all nodes although another one uses its name for the next ones", () => {
+  it("a member's writes reach all nodes although another one uses its name for the next ones", LONG, () => {
     const { simulation, maps, liar, victim } = withLiar();
     for (const writer of writersOf(liar)) {
       const isOwn = writer.endsWith('!');

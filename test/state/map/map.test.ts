@@ -5,10 +5,11 @@ import type { MapChange, MapConflict } from '../../../src/state/replicated-map.t
 import { copyEntry, KEY_SPACE, recordKey } from '../../../src/state/store/record.ts';
 import { bytesOf, concatBytes } from '../../../src/util/bytes.ts';
 import type { HearsayError } from '../../../src/util/errors.ts';
+import { LONG } from '../../helpers/long.ts';
 import { mapCluster, text, untilSame } from './simulated.ts';
 
 describe('registers', () => {
-  it('a write can be read at once on its node, and within a second on all others', () => {
+  it('a write can be read at once on its node, and within a second on all others', LONG, () => {
     const { simulation, maps } = mapCluster(8);
     maps[0]?.set('a', '1');
     maps[0]?.setJson('b', { port: 80 });
@@ -64,7 +65,7 @@ describe('registers', () => {
     }
   });
 
-  it('the node whose write lost a conflict can write again, once', () => {
+  it('the node whose write lost a conflict can write again, once', LONG, () => {
     const { simulation, maps } = mapCluster(5);
     for (const map of maps)
       map.onConflict(({ winner, loser }) =>
@@ -101,7 +102,7 @@ describe('registers', () => {
     expect(maps.map((map) => map.stats.expired)).toEqual([1, 1, 1]);
   });
 
-  it('writes reach all nodes although nearly every packet is lost', () => {
+  it('writes reach all nodes although nearly every packet is lost', LONG, () => {
     const { simulation, maps } = mapCluster(5);
     simulation.network.options = { ...simulation.network.options, loss: 0.3 };
     for (let i = 0; i < 300; i++) maps[i % 5]?.set(`k${i}`, `${i}`);
@@ -109,7 +110,7 @@ describe('registers', () => {
     expect(maps[4]?.size).toBe(300);
   });
 
-  it('a large value is sent over a stream, once per node', () => {
+  it('a large value is sent over a stream, once per node', LONG, () => {
     const { simulation, maps } = mapCluster(6, { antiEntropyIntervalMs: 0 });
     maps[0]?.set('large', new Uint8Array(60_000).fill(7));
     untilSame(simulation, maps);
@@ -120,7 +121,7 @@ describe('registers', () => {
 });
 
 describe('owned entries', () => {
-  it('an owned entry can be read by others, written only by its owner, and outlives it for a while', () => {
+  it('an owned entry can be read by others, written only by its owner, and outlives it for a while', LONG, () => {
     const { simulation, maps } = mapCluster(4, { ownerTtlMs: 20_000, certificateIntervalMs: 4000 });
     maps[1]?.own.setJson('web', { port: 1 });
     maps[2]?.own.set('web', 'two');
@@ -136,7 +137,7 @@ describe('owned entries', () => {
     for (const i of [0, 2, 3]) expect(maps[i]?.owners()).toEqual(['n2']);
   });
 
-  it('owned entries come back with their owner after a long partition', () => {
+  it('owned entries come back with their owner after a long partition', LONG, () => {
     const { simulation, maps } = mapCluster(4, { ownerTtlMs: 10_000, certificateIntervalMs: 4000 });
     maps[3]?.own.set('web', 'here');
     untilSame(simulation, maps);
@@ -298,6 +299,7 @@ describe('exchanges', () => {
 
   it.each(['checksumFirst', 'range', 'merkle', 'scuttlebutt', 'peelBack'] as const)(
     'maps can be compared with strategy %s',
+    LONG,
     (strategy) => {
       const { simulation, maps } = mapCluster(3, { antiEntropyIntervalMs: 500, gossipFanout: 0, strategy });
       for (let i = 0; i < 200; i++) maps[i % 3]?.set(`k${i % 150}`, `${i}`);
@@ -306,7 +308,7 @@ describe('exchanges', () => {
     },
   );
 
-  it('comparing equal maps costs next to nothing', () => {
+  it('comparing equal maps costs next to nothing', LONG, () => {
     const { simulation, maps } = mapCluster(4);
     for (let i = 0; i < 500; i++) maps[0]?.set(`k${i}`, `${i}`);
     untilSame(simulation, maps);
@@ -320,18 +322,22 @@ describe('exchanges', () => {
 });
 
 describe('deletion marks', () => {
-  it.each([2, 0])('a tombstone is removed when all live members have it, and %i keep a copy', (retentionSites) => {
-    const { simulation, maps } = mapCluster(6, { certificateIntervalMs: 4000, retentionSites });
-    for (let i = 0; i < 20; i++) maps[0]?.set(`k${i}`, 'v');
-    untilSame(simulation, maps);
-    for (let i = 0; i < 20; i++) maps[i % 6]?.delete(`k${i}`);
-    untilSame(simulation, maps);
-    expect(maps.map(({ stats }) => stats.tombstones)).toEqual([20, 20, 20, 20, 20, 20]);
-    simulation.until(() => maps.every(({ stats }) => stats.tombstones === 0), 60_000);
-    expect(maps.reduce((sum, { stats }) => sum + stats.dormant, 0)).toBe(20 * retentionSites);
-    simulation.run(60_000);
-    expect(maps.map(({ size }) => size)).toEqual([0, 0, 0, 0, 0, 0]);
-  });
+  it.each([2, 0])(
+    'a tombstone is removed when all live members have it, and %i keep a copy',
+    LONG,
+    (retentionSites) => {
+      const { simulation, maps } = mapCluster(6, { certificateIntervalMs: 4000, retentionSites });
+      for (let i = 0; i < 20; i++) maps[0]?.set(`k${i}`, 'v');
+      untilSame(simulation, maps);
+      for (let i = 0; i < 20; i++) maps[i % 6]?.delete(`k${i}`);
+      untilSame(simulation, maps);
+      expect(maps.map(({ stats }) => stats.tombstones)).toEqual([20, 20, 20, 20, 20, 20]);
+      simulation.until(() => maps.every(({ stats }) => stats.tombstones === 0), 60_000);
+      expect(maps.reduce((sum, { stats }) => sum + stats.dormant, 0)).toBe(20 * retentionSites);
+      simulation.run(60_000);
+      expect(maps.map(({ size }) => size)).toEqual([0, 0, 0, 0, 0, 0]);
+    },
+  );
 
   it('the mark of a deletion stays while a live member does not have it', () => {
     const { simulation, maps } = mapCluster(3, {
@@ -345,7 +351,7 @@ describe('deletion marks', () => {
     expect(maps[0]?.stats.tombstones).toBe(1);
   });
 
-  it('a node that was away for long does not bring back deleted entries', () => {
+  it('a node that was away for long does not bring back deleted entries', LONG, () => {
     const { simulation, maps } = mapCluster(4, { certificateIntervalMs: 2000 });
     maps[0]?.set('k', 'v');
     untilSame(simulation, maps);
@@ -358,7 +364,7 @@ describe('deletion marks', () => {
     expect(maps.map((map) => map.has('k'))).toEqual([false, false, false, false]);
   });
 
-  it('a repeated old write does not bring back an entry whose deletion mark is gone everywhere', () => {
+  it('a repeated old write does not bring back an entry whose deletion mark is gone everywhere', LONG, () => {
     const { simulation, maps } = mapCluster(4, { certificateIntervalMs: 4000, retentionMs: 5000 });
     maps[0]?.set('k', 'v');
     untilSame(simulation, maps);
@@ -378,7 +384,7 @@ describe('deletion marks', () => {
     expect([...maps, fresh].map((map) => map.has('k'))).toEqual([false, false, false, false, false]);
   });
 
-  it('a deletion mark that was put aside is used again when an unknown older write arrives', () => {
+  it('a deletion mark that was put aside is used again when an unknown older write arrives', LONG, () => {
     const { simulation, maps } = mapCluster(4, { certificateIntervalMs: 2000, retentionSites: 2 });
     maps[0]?.set('k', 'v');
     untilSame(simulation, maps);
@@ -411,21 +417,25 @@ describe('deletion marks', () => {
     expect(maps[0]?.stats.dormant).toBe(1);
   });
 
-  it('a forged part of a counter that comes again after its deletion disappears again, because only its owner may delete it', () => {
-    const { simulation, maps } = mapCluster(4, { certificateIntervalMs: 4000 });
-    maps[1]?.set('k', 'v');
-    untilSame(simulation, maps);
-    const write = copyEntry(
-      maps[1]?.record(recordKey(KEY_SPACE.shared, new Uint8Array(0), bytesOf('k'))) as StateEntry,
-    );
-    const key = recordKey(KEY_SPACE.counter, bytesOf('hits'), bytesOf(write.writer));
-    for (const sequence of [1000, 2000]) {
-      maps[2]?.store.apply(0, [{ ...write, key, sequence }], []);
-      simulation.run(1000);
-      untilSame(simulation, maps, 60_000);
-      simulation.until(() => maps.every(({ stats }) => stats.tombstones === 0), 120_000);
-    }
-  });
+  it(
+    'a forged part of a counter that comes again after its deletion disappears again, because only its owner may delete it',
+    LONG,
+    () => {
+      const { simulation, maps } = mapCluster(4, { certificateIntervalMs: 4000 });
+      maps[1]?.set('k', 'v');
+      untilSame(simulation, maps);
+      const write = copyEntry(
+        maps[1]?.record(recordKey(KEY_SPACE.shared, new Uint8Array(0), bytesOf('k'))) as StateEntry,
+      );
+      const key = recordKey(KEY_SPACE.counter, bytesOf('hits'), bytesOf(write.writer));
+      for (const sequence of [1000, 2000]) {
+        maps[2]?.store.apply(0, [{ ...write, key, sequence }], []);
+        simulation.run(1000);
+        untilSame(simulation, maps, 60_000);
+        simulation.until(() => maps.every(({ stats }) => stats.tombstones === 0), 120_000);
+      }
+    },
+  );
 });
 
 describe('clocks', () => {
@@ -442,7 +452,7 @@ describe('clocks', () => {
     expect(text(maps[0]?.get('k'))).toBe('behind');
   });
 
-  it('a write from a clock that is too far ahead is accepted only when time has caught up', () => {
+  it('a write from a clock that is too far ahead is accepted only when time has caught up', LONG, () => {
     const { simulation, maps } = mapCluster(2, { clockDriftMaxMs: 100, antiEntropyIntervalMs: 1000 });
     // A clock that has run 1.02 times as fast from the start is now four seconds ahead.
     simulation.run(200_000);

@@ -5,6 +5,7 @@ import { describe, expect, it } from 'vitest';
 import type { ClusterMap } from '../../../src/cluster/features/map.ts';
 import { Simulation } from '../../../src/sim/index.ts';
 import { suiteFolder } from '../../helpers/folders.ts';
+import { LONG } from '../../helpers/long.ts';
 import { joined } from '../../helpers/simulations.ts';
 
 const folder = suiteFolder();
@@ -52,7 +53,7 @@ describe('deleted keys do not come back from an old snapshot', () => {
     expect(seen).toEqual([]);
   });
 
-  it('when a member that has seen the deletion restores it', async () => {
+  it('when a member that has seen the deletion restores it', LONG, async () => {
     const { map, file } = await afterDeletion();
     const seen: string[] = [];
     map('n1').on('change', ({ key }) => seen.push(key));
@@ -72,7 +73,7 @@ describe('restore() says that deleted keys may be back', () => {
     expect(map.size).toBe(21);
   });
 
-  it('after 5 s, when no member answers', async () => {
+  it('after 5 s, when no member answers', LONG, async () => {
     const { sim, file, start } = await afterDeletion();
     for (const name of STAYERS) sim.cluster(name).map('m').close();
     const map = await start('n3');
@@ -129,7 +130,7 @@ describe('the tombstones of deletions that a failed member has missed', () => {
     return { sim, map, deleteSome };
   }
 
-  it('are kept for 40 intervals, because it may be behind a partition', async () => {
+  it('are kept for 40 intervals, because it may be behind a partition', LONG, async () => {
     const { sim, map, deleteSome } = await afterMissedDeletion();
     sim.crash('n3');
     expect(await deleteSome()).toBe(20);

@@ -70,7 +70,7 @@ describe('a map at its limits', () => {
     expect([map.register('r').texts(), map.orSet('s').texts()]).toEqual([['c'], ['e']]);
   });
 
-  it('bounds its tombstones too, and the values of those that it collects early end everywhere', () => {
+  it('bounds its tombstones too, and the values of those that it collects early end everywhere', LONG, () => {
     const { simulation, maps } = mapCluster(2, { limits: { records: 100 } });
     maps[0].set('first', 'v');
     untilSame(simulation, maps);
@@ -81,7 +81,7 @@ describe('a map at its limits', () => {
     simulation.until(() => !maps[1].has('first'), 5000);
   });
 
-  it('lets short jobs register for ever while a crashed member is awaited', async () => {
+  it('lets short jobs register for ever while a crashed member is awaited', LONG, async () => {
     const sim = joined(3, { seed: 1 });
     const [own, other] = ['n0', 'n1', 'n2'].map((name) => sim.cluster(name).registry());
     await sim.runAsync(2000);
@@ -92,7 +92,7 @@ describe('a map at its limits', () => {
     await sim.untilAsync(() => other.instances('web').length === 1, 5000);
   });
 
-  it('keeps a register small when one process after another overwrites it', () => {
+  it('keeps a register small when one process after another overwrites it', LONG, () => {
     const [map] = mapCluster(1).maps;
     for (let i = 0; i < 60; i++) {
       const alone = new Simulation({ seed: i, backend: 'js' });
@@ -174,7 +174,7 @@ describe('expiry', () => {
     expect(map.store.apply(0, [tombstone], []).applied).toBe(1);
   });
 
-  it('spares the values that a listener writes again when the first of them expires', () => {
+  it('spares the values that a listener writes again when the first of them expires', LONG, () => {
     const { simulation, maps } = mapCluster(2);
     const writeAll = (ttlMs) => {
       for (let i = 0; i < 20; i++) maps[0].set(`k${i}`, 'v', { ttlMs });

@@ -1,3 +1,4 @@
+// @module-tag long
 import { expect, it } from 'vitest';
 import { recurringLatin1, recurringText } from '../../../src/state/recurring-text.ts';
 import { latin1, textOf } from '../../../src/util/bytes.ts';

@@ -2,6 +2,7 @@
 import { describe, expect, it } from 'vitest';
 import { concatBytes, textOf } from '../../../src/util/bytes.ts';
 import { Prng } from '../../../src/util/prng.ts';
+import { LONG } from '../../helpers/long.ts';
 import { mapCluster, untilSame } from './simulated.ts';
 
 function filled(): { readonly bytes: Uint8Array; readonly lines: string[] } {
@@ -35,7 +36,7 @@ describe('a snapshot', () => {
     expect(textOf(maps[0]?.get('k20') as Uint8Array)).toBe('after');
   });
 
-  it('a snapshot with a missing end or any changed bit is refused, and nothing is loaded', () => {
+  it('a snapshot with a missing end or any changed bit is refused, and nothing is loaded', LONG, () => {
     const { bytes } = filled();
     const { maps } = mapCluster(1);
     const [map] = maps;
@@ -61,7 +62,7 @@ describe('a snapshot', () => {
     expect(() => simulation.map('n0', 'other').restore(bytes)).toThrow('it belongs to map "m", not "other"');
   });
 
-  it('an old snapshot does not bring back entries that were deleted since', () => {
+  it('an old snapshot does not bring back entries that were deleted since', LONG, () => {
     const { simulation, maps } = mapCluster(4, { certificateIntervalMs: 4000 });
     maps[0]?.set('k', 'v');
     untilSame(simulation, maps);
@@ -80,7 +81,7 @@ describe('a snapshot', () => {
     expect(all.map((map) => map.has('k'))).toEqual([false, false, false, false]);
   });
 
-  it('a snapshot claims no more than it has, also when the map is written meanwhile', () => {
+  it('a snapshot claims no more than it has, also when the map is written meanwhile', LONG, () => {
     const { simulation, maps } = mapCluster(2);
     for (let i = 0; i < 3000; i++) maps[0]?.set(`k${i}`, 'x'.repeat(60));
     const chunks: Uint8Array[] = [];

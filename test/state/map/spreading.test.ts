@@ -2,7 +2,7 @@
 import { describe, expect, it } from 'vitest';
 import { Simulation } from '../../../src/sim/index.ts';
 import { concatBytes } from '../../../src/util/bytes.ts';
-import { LONG } from '../../helpers/long.ts';
+import { LONG, LONG_SWEEP } from '../../helpers/long.ts';
 import { SWEEP, sweep } from '../../helpers/sweep.ts';
 import { mapCluster, text } from './simulated.ts';
 
@@ -36,7 +36,7 @@ describe('a map that only some members have', () => {
     expect(slowestWrite(sim, maps)).toBeLessThan(1000);
   });
 
-  it.each(sweep([1], [1, 2, 3, 4]))('reaches those in other zones within a second, seed %d', SWEEP, (seed) => {
+  it.each(sweep([1], [1, 2, 3, 4]))('reaches those in other zones within a second, seed %d', LONG_SWEEP, (seed) => {
     const { sim, names } = acquainted(30, seed, (i) => `z${i % 3}`);
     for (const name of names) sim.map(name, 'common');
     sim.run(3000);
@@ -57,7 +57,7 @@ describe('a map that only some members have', () => {
     await expect(map.exchange('n3')).rejects.toMatchObject({ code: 'ERR_MEMBER_UNKNOWN' });
   });
 
-  it('keeps the service of a member that has opened the registry ten seconds late', async () => {
+  it('keeps the service of a member that has opened the registry ten seconds late', LONG, async () => {
     const { sim, names } = acquainted(12, 1);
     const [early, late] = [names.slice(0, 9), names.slice(9)].map((part) => part.map((name) => sim.cluster(name)));
     for (const cluster of [...early, ...late]) cluster.map('settings');
@@ -103,7 +103,7 @@ describe('30 members that write ten times a second', () => {
   });
 });
 
-it('the new keys of a restored snapshot reach all members at once', SWEEP, () => {
+it('the new keys of a restored snapshot reach all members at once', LONG_SWEEP, () => {
   const [source] = mapCluster(1).maps;
   for (let i = 0; i < 20; i++) source.set(`k${i}`, 'v');
   const { sim, names } = acquainted(sweep(40, 100), 1);
@@ -113,7 +113,7 @@ it('the new keys of a restored snapshot reach all members at once', SWEEP, () =>
   expect(sim.until(() => maps.every((map) => map.size === 20), 10_000)).toBeLessThan(400);
 });
 
-it('members repair each other again after those of another profile have left', async () => {
+it('members repair each other again after those of another profile have left', LONG, async () => {
   const sim = new Simulation({ seed: 1, history: 0 });
   const names = Array.from({ length: 40 }, (_, i) => `n${i}`);
   const old = sim.addNodes(4, 'old', { seeds: ['old0'], tuning: { ringIntervalMs: 0, urgentNews: false } });

@@ -7,6 +7,7 @@ import type { RangeSum } from '../../../src/state/reconcile/port.ts';
 import { SequenceList } from '../../../src/state/reconcile/sequence-list.ts';
 import { WriterLog } from '../../../src/state/reconcile/writer-log.ts';
 import { Prng } from '../../../src/util/prng.ts';
+import { LONG } from '../../helpers/long.ts';
 
 interface Row {
   readonly position: number;
@@ -33,7 +34,7 @@ function sumOf(index: HashIndex, prefix: number, depth: number): RangeSum {
 }
 
 describe('hash index', () => {
-  it('the hash index has the right sums at every depth, whatever is added, replaced and removed', () => {
+  it('the hash index has the right sums at every depth, whatever is added, replaced and removed', LONG, () => {
     fc.assert(
       fc.property(
         fc.integer(),
@@ -101,7 +102,7 @@ describe('hash index', () => {
 });
 
 describe('sequence list', () => {
-  it('the sequence list stays sorted through random insertions and removals', () => {
+  it('the sequence list stays sorted through random insertions and removals', LONG, () => {
     fc.assert(
       fc.property(fc.integer(), fc.boolean(), (seed, isAppending) => {
         const prng = new Prng(seed);

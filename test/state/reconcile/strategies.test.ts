@@ -8,6 +8,7 @@ import { choosePartner } from '../../../src/state/reconcile/partners.ts';
 import type { Strategy } from '../../../src/state/reconcile/port.ts';
 import { CHECKSUM_FIRST, MERKLE, PEEL_BACK, RANGE, SCUTTLEBUTT } from '../../../src/state/reconcile/strategies.ts';
 import { Prng } from '../../../src/util/prng.ts';
+import { LONG, LONG_SWEEP } from '../../helpers/long.ts';
 import { SWEEP, sweep } from '../../helpers/sweep.ts';
 import { bytes, converse, deliveries, randomPair, randomWrite } from './pair.ts';
 
@@ -131,7 +132,7 @@ describe.each(WHOLE.map((strategy) => ({ name: strategy.name, strategy })))('$na
     expect(strategy.converse(b, { salt: 1 }).receive(0, opening).refused).toBe('keyMismatch');
   });
 
-  it('an empty store is filled, whichever side begins', () => {
+  it('an empty store is filled, whichever side begins', LONG, () => {
     for (const isOpenerEmpty of [true, false]) {
       const full = new RegisterStore('full');
       const empty = new RegisterStore('empty');
@@ -156,7 +157,7 @@ describe.each(WHOLE.map((strategy) => ({ name: strategy.name, strategy })))('$na
   });
 
   if (strategy !== PEEL_BACK) {
-    it('a first sync that broke off is continued and not repeated', () => {
+    it('a first sync that broke off is continued and not repeated', LONG, () => {
       const [full, empty] = [new RegisterStore('full'), new RegisterStore('empty')];
       for (let i = 0; i < 5000; i++) full.write(bytes(`key ${i}`), new Uint8Array(30), i);
       for (let breaks = 0; breaks < 3; breaks++) {
@@ -195,7 +196,7 @@ describe.each(WHOLE.map((strategy) => ({ name: strategy.name, strategy })))('$na
 });
 
 describe('scuttlebutt', () => {
-  it('scuttlebutt: stores that heard of each other only in order become equal', () => {
+  it('scuttlebutt: stores that heard of each other only in order become equal', LONG, () => {
     fc.assert(
       fc.property(
         fc.integer(),
@@ -270,7 +271,7 @@ describe('scuttlebutt', () => {
 });
 
 describe('several stores', () => {
-  it('several stores become equal through random conversations although most break off and all write', () => {
+  it('several stores become equal through random conversations although most break off and all write', LONG, () => {
     fc.assert(
       fc.property(fc.integer(), fc.boolean(), (seed, isWeighted) => {
         const prng = new Prng(seed);
@@ -306,7 +307,7 @@ describe('several stores', () => {
 });
 
 const RECORDS = sweep(20_000, 100_000);
-test(`ten differences among ${RECORDS} records take at most 8 KiB and 4 round trips`, SWEEP, () => {
+test(`ten differences among ${RECORDS} records take at most 8 KiB and 4 round trips`, LONG_SWEEP, () => {
   const a = new RegisterStore('a');
   const b = new RegisterStore('b');
   const source = new RegisterStore('source');
@@ -330,7 +331,7 @@ describe('many writers', () => {
     return states;
   };
 
-  test('versions are compared when much differs, which costs less than ranges', () => {
+  test('versions are compared when much differs, which costs less than ranges', LONG, () => {
     const bytesWith = (strategy: Strategy) => {
       const { a, b } = pairOf(1500);
       const { bytes } = converse(strategy, a, b, { salt: 1 });
@@ -341,7 +342,7 @@ describe('many writers', () => {
     expect(bytesWith(CHECKSUM_FIRST)).toBeLessThan(0.7 * bytesWith(RANGE));
   });
 
-  test('two stores become equal whatever differs, and however short the messages are', SWEEP, () => {
+  test('two stores become equal whatever differs, and however short the messages are', LONG_SWEEP, () => {
     for (const budgetBytes of [512, 4000, 65_536]) {
       for (const differences of sweep([0, 1, 300], [0, 1, 30, 300, 3000])) {
         const { a, b } = pairOf(differences);
@@ -359,7 +360,7 @@ describe('many writers', () => {
     expect(a.dump()).toEqual(b.dump());
   });
 
-  test('a tombstone that one side has deleted is found after versions were compared', () => {
+  test('a tombstone that one side has deleted is found after versions were compared', LONG, () => {
     const states = pairOf(1500);
     const { a, b } = states;
     const key = a.read(0).key.slice();

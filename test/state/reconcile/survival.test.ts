@@ -7,7 +7,8 @@ import { KIND, RegisterStore } from '../../../bench/state/register-store.ts';
 import { uncovered } from '../../../src/state/reconcile/coverage.ts';
 import { CHECKSUM_FIRST, RANGE, SCUTTLEBUTT } from '../../../src/state/reconcile/strategies.ts';
 import { Prng } from '../../../src/util/prng.ts';
-import { SWEEP, sweep } from '../../helpers/sweep.ts';
+import { LONG_SWEEP } from '../../helpers/long.ts';
+import { sweep } from '../../helpers/sweep.ts';
 import { bytes, converse, deliveries } from './pair.ts';
 
 const KEYS = 12;
@@ -25,7 +26,7 @@ function coversAll(store: RegisterStore, other: RegisterStore): boolean {
   return [...other.log.versions()].every((theirs) => uncovered(theirs, store.log.version(theirs.writer)).length === 0);
 }
 
-it('no write of a surviving node is lost, and no deleted record returns', SWEEP, () => {
+it('no write of a surviving node is lost, and no deleted record returns', LONG_SWEEP, () => {
   fc.assert(
     fc.property(fc.integer(), fc.integer({ min: 10, max: 160 }), (seed, steps) => {
       const prng = new Prng(seed);
