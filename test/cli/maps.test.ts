@@ -1,5 +1,5 @@
 // @module-tag long
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { AgentClient } from '../../src/agent/client.ts';
 import { Cluster } from '../../src/index.ts';
 import { Machine } from './machine.ts';
@@ -36,6 +36,30 @@ test("an operator reads and writes a program's map, which the agent had not open
     code: 1,
     output: 'hearsay: Map "app/flags" has no key "beta".\n',
   });
+});
+
+test("a write outlives the program's replica, and a read opens none", async () => {
+  const path = '/v1/hearsay/maps/switches/value';
+  const options = { bind: '127.0.0.1:0', seeds: [program.self.address], requireJoin: true };
+  const first: Cluster = await Cluster.start({ name: 'first', ...options });
+  onTestFinished(() => first.stop());
+  first.map('switches').set('alpha', 'on');
+  expect(await agent.text('GET', path, { query: { key: 'alpha' } })).toBe('on');
+  expect(await agent.text('GET', '/v1/hearsay/maps')).not.toContain('switches');
+  await agent.text('PUT', path, { query: { key: 'beta' }, body: 'true' });
+  expect(first.map('switches').getJson('beta')).toBe(true);
+  await first.stop();
+  await expect.poll(() => program.map('switches').getJson('beta'), { timeout: 20_000 }).toBe(true);
+});
+
+test('POST creates a map, and a map with a secret is written without a replica', async () => {
+  await expect(agent.json('POST', '/v1/hearsay/maps/early', { query: { existing: '1' } })).rejects.toThrow('No member');
+  expect(await agent.json('POST', '/v1/hearsay/maps/early')).toMatchObject({ name: 'early', keys: 0 });
+  const secret = program.map('secret', { secret: 's' });
+  for (const map of ['early', 'secret'])
+    await agent.text('PUT', `/v1/hearsay/maps/${map}/value`, { query: { key: 'k' }, body: '1' });
+  expect(secret.getJson('k')).toBe(1);
+  await expect.poll(() => program.map('early').getJson('k'), { timeout: 20_000 }).toBe(1);
 });
 
 test('bytes that are no text arrive unchanged', async () => {

@@ -1,14 +1,20 @@
+import type { MapRequest } from '../../cluster/features/map-requests.ts';
+import { errorMessage } from '../../util/error-message.ts';
 import type { AgentContext } from '../context.ts';
 import { HttpError, json } from '../http/answers.ts';
 import type { HttpRequest, HttpResponse, Route } from '../http/port.ts';
+import { WriteCopies } from '../services/write-copies.ts';
 import { refusing } from './actions.ts';
 import { askHolder } from './map-holder.ts';
+import { replicate } from './map-replicas.ts';
 
 const VALUE_PATH = '/v1/hearsay/maps/:name/value';
 const KEY = { key: 'The key.' };
 
 /** The routes for the keys and values of the maps that programs have opened. Values are passed as plain bytes. */
-export function mapValueRoutes({ cluster }: AgentContext): readonly Route[] {
+export function mapValueRoutes(agent: AgentContext): readonly Route[] {
+  const { cluster } = agent;
+  const write = writerOf(agent);
   const withKey =
     (use: (map: string, key: string, body: Uint8Array) => Promise<HttpResponse>) =>
     ({ params, query, body }: HttpRequest): Promise<HttpResponse> =>
@@ -52,7 +58,7 @@ export function mapValueRoutes({ cluster }: AgentContext): readonly Route[] {
       summary: "Writes the body to a key in a program's map.",
       query: KEY,
       handle: withKey(async (map, key, body) => {
-        await askHolder(cluster, { do: 'set', map, key }, body);
+        await write({ do: 'set', map, key }, body);
         return json({ written: key });
       }),
     },
@@ -63,11 +69,29 @@ export function mapValueRoutes({ cluster }: AgentContext): readonly Route[] {
       summary: "Deletes a key in a program's map.",
       query: KEY,
       handle: withKey(async (map, key) => {
-        const { head: existed } = await askHolder(cluster, { do: 'delete', map, key });
+        const existed = await write({ do: 'delete', map, key });
         return json({ deleted: key, existed });
       }),
     },
   ];
+}
+
+/** Returns a function that writes to the program's map and to a replica at the agent, which outlives the program. */
+function writerOf({ cluster, log }: AgentContext): (request: MapRequest, value?: Uint8Array) => Promise<unknown> {
+  const copies = new Map<string, WriteCopies>();
+  return async (request, value) => {
+    const { map } = request;
+    const { head } = await askHolder(cluster, request, value);
+    if (cluster.mapNames().includes(map)) {
+      if (!copies.has(map)) copies.set(map, new WriteCopies(cluster, cluster.map(map)));
+      await copies.get(map)?.make();
+    } else {
+      await replicate(cluster, map, false).catch((error: unknown) =>
+        log.warn({ map }, `the agent keeps no replica of this write: ${errorMessage(error)}`),
+      );
+    }
+    return head;
+  };
 }
 
 /** The name of the map in a request's path. Throws an HttpError for an internal map. */

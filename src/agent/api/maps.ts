@@ -1,4 +1,4 @@
-import type { Cluster, ClusterMap, MapOptions, MapRecord } from '../../index.ts';
+import type { Cluster, ClusterMap, MapRecord } from '../../index.ts';
 import type { Clock } from '../../util/clock.ts';
 import type { AgentContext } from '../context.ts';
 import { HttpError, json } from '../http/answers.ts';
@@ -7,16 +7,9 @@ import { KV_MAP, readEntry } from '../services/kv-store.ts';
 import type { MapEntries, MapEntry, MapSummary } from '../view/messages.ts';
 import { beginningOf } from '../view/text.ts';
 import { refusing } from './actions.ts';
-import { askHolder } from './map-holder.ts';
+import { replicate } from './map-replicas.ts';
 
 const PAGE = 100;
-/**
- * Maximum number of maps that API clients can make this agent open, in addition to the agent's own maps. Each open map
- * takes memory.
- */
-const OPENED_MAX = 16;
-const OWN_MAPS = [KV_MAP, 'hearsay.services', 'hearsay.shards'];
-const SYNC_MS = 2000;
 /** The number of members with which a map is compared. */
 const COMPARED = 3;
 /** The interval between these comparisons, ms. Comparing equal maps costs a few hundred bytes. */
@@ -74,11 +67,10 @@ export function mapRoutes({ cluster }: AgentContext, clock: Clock): readonly Rou
       // Read access suffices to open a map, because opening it exposes only data that the caller may read anyway.
       access: 'read',
       summary: 'Opens a replicated map, so that this member holds a replica.',
-      handle: ({ params }) =>
+      query: { existing: 'Answers 404 for a map that no member has, instead of creating it.' },
+      handle: ({ params, query }) =>
         refusing(async () => {
-          const map = await replicate(cluster, params['name'] as string);
-          // If the other members are slow, show the map with the records that have arrived so far.
-          await map.synced({ signal: AbortSignal.timeout(SYNC_MS) }).catch(() => undefined);
+          const map = await replicate(cluster, params['name'] as string, !query.has('existing'));
           return json(await summarize(map, watch(map), clock));
         }),
     },
@@ -94,25 +86,6 @@ export function mapRoutes({ cluster }: AgentContext, clock: Clock): readonly Rou
       },
     },
   ];
-}
-
-/** Returns this member's replica of a map. A new one gets the options of a member that holds the map. */
-async function replicate(cluster: Cluster, name: string): Promise<ClusterMap> {
-  const isOpen = (): boolean => cluster.mapNames().includes(name);
-  if (name === 'hearsay.services') cluster.registry();
-  if (isOpen()) return cluster.map(name);
-  checkRoom(cluster, name);
-  const { head: options } = await askHolder(cluster, { do: 'options', map: name });
-  // Other requests may have opened maps during the wait.
-  checkRoom(cluster, name);
-  return cluster.map(name, isOpen() ? undefined : (options as MapOptions));
-}
-
-/** Throws an HttpError if opening this map would exceed OPENED_MAX. */
-function checkRoom(cluster: Cluster, name: string): void {
-  const counted = [...new Set([...cluster.mapNames(), name])].filter((one) => !OWN_MAPS.includes(one));
-  if (counted.length > OPENED_MAX)
-    throw new HttpError(409, `This member has ${OPENED_MAX} maps open, and opens no more for viewers.`);
 }
 
 /**

@@ -25,7 +25,7 @@ export function MapsView({ picture }: { readonly picture: Picture }) {
   // Opens a map at the agent. The agent has no replica of a program's map until somebody asks to see it.
   const open = async (name: string): Promise<void> => {
     try {
-      await ask(`maps/${encodeURIComponent(name)}`, { method: 'POST' });
+      await ask(`maps/${encodeURIComponent(name)}?existing`, { method: 'POST' });
       go('data', name);
       trouble.value = '';
       maps.again();

@@ -1,0 +1,44 @@
+// The replicas of programs' maps that API clients make the agent keep.
+import type { Cluster, ClusterMap, MapOptions } from '../../index.ts';
+import { HttpError } from '../http/answers.ts';
+import { KV_MAP } from '../services/kv-store.ts';
+import { askHolder } from './map-holder.ts';
+
+/**
+ * Maximum number of maps that API clients can make this agent open, in addition to the agent's own maps. Each open map
+ * takes memory.
+ */
+const OPENED_MAX = 16;
+const OWN_MAPS = [KV_MAP, 'hearsay.services', 'hearsay.shards'];
+/** If the other members are slow, a request goes on after this time with the records that have arrived so far, ms. */
+const SYNC_MS = 2000;
+
+/** Returns this member's replica of a map. A new one gets the options of a member that holds the map, if any does. */
+export async function replicate(cluster: Cluster, name: string, mayCreate: boolean): Promise<ClusterMap> {
+  const isOpen = (): boolean => cluster.mapNames().includes(name);
+  if (name === 'hearsay.services') cluster.registry();
+  const options = isOpen() ? undefined : await optionsOfNew(cluster, name, mayCreate);
+  // Other requests may have opened maps during the wait.
+  checkRoom(cluster, name);
+  const map = cluster.map(name, isOpen() ? undefined : options);
+  await map.synced({ signal: AbortSignal.timeout(SYNC_MS) }).catch(() => undefined);
+  return map;
+}
+
+async function optionsOfNew(cluster: Cluster, name: string, mayCreate: boolean): Promise<MapOptions> {
+  checkRoom(cluster, name);
+  try {
+    return (await askHolder(cluster, { do: 'options', map: name })).head as MapOptions;
+  } catch (error) {
+    // The agent's own maps need the options with which their features open them.
+    if (mayCreate && !OWN_MAPS.includes(name) && error instanceof HttpError && error.status === 404) return {};
+    throw error;
+  }
+}
+
+/** Throws an HttpError if opening this map would exceed OPENED_MAX. */
+function checkRoom(cluster: Cluster, name: string): void {
+  const counted = [...new Set([...cluster.mapNames(), name])].filter((one) => !OWN_MAPS.includes(one));
+  if (counted.length > OPENED_MAX)
+    throw new HttpError(409, `This member has ${OPENED_MAX} maps open, and opens no more for clients.`);
+}
