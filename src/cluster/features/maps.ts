@@ -4,6 +4,7 @@ import type { MapOptions } from '../../state/map-options.ts';
 import type { MapUsage } from '../../state/replicated-map.ts';
 import type { Clock } from '../../util/clock.ts';
 import { HearsayError } from '../../util/errors.ts';
+import { STATUS } from '../../wire/constants.ts';
 import type { ClusterSettings } from '../bridge/attachment.ts';
 import { BorrowedMaps } from './borrowed-maps.ts';
 import { ClusterMap } from './map.ts';
@@ -32,7 +33,7 @@ export class ClusterMaps {
     this.#driver = driver;
     this.#clock = clock;
     this.#warn = warn;
-    this.#holders = new MapHolders(driver, clock, (request, value) => this.#serve(request, value));
+    this.#holders = new MapHolders(driver, clock, (...asked) => this.#serve(...asked));
     this.#borrowed = new BorrowedMaps(
       clock,
       (name, options) => new ClusterMap(driver.open(name, options), clock, warn, () => {}),
@@ -76,13 +77,17 @@ export class ClusterMaps {
     throw new HearsayError('ERR_MAP_UNAVAILABLE', text);
   }
 
-  async #serve(request: MapRequest, value: Uint8Array): Promise<Uint8Array | undefined> {
+  async #serve(
+    request: MapRequest,
+    value: Uint8Array,
+    untilMs = Number.POSITIVE_INFINITY,
+  ): Promise<Uint8Array | undefined> {
     const held = this.#maps.get(request.map);
     if (!held) return undefined;
     if (!held.map.isEstablished) await this.#synced(held.map);
     // A write after the handover would be lost, so a leaving node passes it on to the next holder.
     if (this.#maps.get(request.map) !== held || (this.#isLeaving && isWrite(request))) return undefined;
-    return answerFrom(held, request, value);
+    return this.#clock.wallMs() < untilMs ? answerFrom(held, request, value) : undefined;
   }
 
   async #serveOlder(request: MapRequest, value: Uint8Array): Promise<Uint8Array | undefined> {
@@ -120,6 +125,7 @@ export class ClusterMaps {
   }
 
   onMemberChange(member: MemberInfo): void {
+    if (member.status > STATUS.suspect) this.#holders.forget(member.name);
     this.#driver.onMemberChange(member);
   }
 

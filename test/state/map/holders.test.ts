@@ -43,7 +43,7 @@ it("a leaf writes and reads 40 maps of each member, within the holder's limits",
   for (const name of ['m0', 'm1']) await expect(write(name, 'long')).rejects.toThrow('ERR_MAP_LIMIT');
 });
 
-it('a read passes over a holder that is blocked, and a write is not made twice', async () => {
+it('requests pass over a holder that is blocked, and a write is not made twice', async () => {
   const { sim, clusters } = await programs(['a', 'b', 'c']);
   const maps = clusters.slice(0, 2).map((cluster) => cluster.map('m'));
   maps[0].set('k', 'v');
@@ -52,15 +52,59 @@ it('a read passes over a holder that is blocked, and a write is not made twice',
   sim.block('a', 20_000);
   expect(await sim.untilAsync(read(clusters[2], 'm', 'k'), 2500)).toBe('v');
   const write = clusters[2].requestMap({ do: 'set', map: 'm', key: 'k' }, bytesOf('new'));
-  await expect(write).rejects.toMatchObject({ code: 'ERR_TIMEOUT' });
-  expect(maps[1].stats.written).toBe(0);
+  await sim.untilAsync(write, 2500);
+  await sim.runAsync(20_000);
+  expect(maps.map((map) => `${text(map.get('k'))} ${map.stats.written}`)).toEqual(['new 1', 'new 1']);
+});
+
+it("a leaf's writes go to a living holder when the machine of the oldest dies", async () => {
+  const { sim, clusters, start } = await programs(['c']);
+  const leaf = sim.addLeaf('leaf', ['c']);
+  await sim.runAsync(2000);
+  const maps = [(await start('a')).map('m'), (await start('b')).map('m')];
+  const writes = [];
+  for (const i of range(129)) {
+    if (i === 40) sim.crash('a', { closeSockets: false });
+    writes.push(askCore(leaf, { do: 'set', map: 'm', key: `k${i}` }, bytesOf('v')));
+    // Map-1 allows the loss of a write that its holder had no time to spread.
+    await sim.runAsync(i === 39 ? 500 : 100);
+  }
+  await sim.untilAsync(Promise.all(writes), 1000);
+  expect([maps[1].size, clusters[0].mapNames()]).toEqual([129, []]);
+});
+
+it.each([
+  ['pause', 3000, 0],
+  ['block', 1200, 0],
+  ['block', 3000, 5000],
+  ['block', 3000, -5000],
+])('writes keep their order in a %s of %i ms of a holder whose clock is %i ms ahead', async (fault, ms, aheadMs) => {
+  const { sim, clusters } = await programs(['a', 'b', 'c']);
+  sim.node('a').clockErrorMs = aheadMs;
+  const maps = [clusters[0].map('m')];
+  await sim.runAsync(6000);
+  maps.push(clusters[1].map('m'));
+  const write = (value) => clusters[2].requestMap({ do: 'set', map: 'm', key: 'k' }, bytesOf(`${value}`));
+  await Promise.all([write('x'), write('y')]);
+  expect(await read(clusters[2], 'm', 'k')).toBe('y');
+  await sim.runAsync(1000);
+  sim[fault]('a', ms);
+  const writes = [];
+  for (const i of range(15)) {
+    writes.push(write(i));
+    await sim.runAsync(100);
+  }
+  await Promise.all(writes);
+  await sim.runAsync(10_000);
+  expect(maps.map((map) => text(map.get('k')))).toEqual(['14', '14']);
+  expect((await Promise.all([write('p'), write('q'), read(clusters[2], 'm', 'k')]))[2]).toBe('q');
 });
 
 it('a malformed request is refused whole', async () => {
   const { sim, clusters } = await programs(['a', 'b']);
   const map = clusters[0].map('m');
-  const heads = [null, {}, { id: 1 }, { id: 1, request: { do: 'set', map: 'm', key: 7 } }];
+  const heads = [null, {}, [1], ['1'], { id: 1 }, { id: 1, request: { do: 'set', map: 'm', key: 7 } }];
   const bodies = [Uint8Array.of(1), ...heads.map((head) => encodeMixed(head))];
-  expect(bodies.map((body) => sim.node('a').maps.driver.onRemote('b', body))).toEqual(Array(5).fill(false));
+  expect(bodies.map((body) => sim.node('a').maps.driver.onRemote('b', body))).toEqual(Array(7).fill(false));
   expect(map.size).toBe(0);
 });
