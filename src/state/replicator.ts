@@ -9,6 +9,7 @@ import { CHECKSUMS_MAX } from '../wire/digests.ts';
 import { mapIdAt, NOTE } from '../wire/map-notes.ts';
 import { DueQueue } from './due-queue.ts';
 import { type MapOptions, type ResolvedMapOptions, resolveMapOptions } from './map-options.ts';
+import { ParkedMaps } from './parked-maps.ts';
 import { recurringText } from './recurring-text.ts';
 import { ReplicatedMap } from './replicated-map.ts';
 import { isLaterKind, RECORDS, UNKNOWN_MAP, unknownMap } from './replication/body.ts';
@@ -125,6 +126,9 @@ export class Replicator {
   /** When each map needs its next tick. The times of the maps in #unscheduled are outdated. */
   readonly #due = new DueQueue<OpenMap>();
   readonly #unscheduled = new Set<OpenMap>();
+  readonly #parked = new ParkedMaps<OpenMap>();
+  /** True when a peer, an announcement or the open maps have changed since work() looked at the parked maps. */
+  #mayResume = false;
   readonly #outgoing = new Fifo<StateMessage>();
   /** Outgoing messages that await a call of sent(), by message id. Each entry names the replica to notify. */
   readonly #tickets = new Map<number, { readonly open: OpenMap; readonly ticket: number }>();
@@ -187,7 +191,7 @@ export class Replicator {
       );
     }
     const [resolved, limits] = [resolveMapOptions(options), checkLimits(options.limits)];
-    if (!known && this.#maps.size > MAPS_MAX)
+    if (!known && this.#maps.size + this.#parked.size > MAPS_MAX)
       throw new HearsayError('ERR_MAP_LIMIT', `map: expected at most ${MAPS_MAX} open maps; close() some`);
     const directory = this.#openDirectory(name);
     if (name !== SERVICES_MAP) this.#fetchDirectory();
@@ -206,6 +210,7 @@ export class Replicator {
     const { map } = this.#open(DIRECTORY, DIRECTORY_OPTIONS, DIRECTORY_LIMITS, first ?? DIRECTORY, announced);
     map.onChange(({ owner = '', key }) => {
       this.#holders.delete(key);
+      this.#reviewParked();
       const [peer, open] = [this.#peers.get(owner), this.#maps.get(key)];
       if (peer && open) this.#touch(open).replica.notePeers(this.#options.now(), [[peer, peer]]);
     });
@@ -294,8 +299,13 @@ export class Replicator {
         valueRefused?.(name, `the merged value of ${JSON.stringify(key)}: ${message}`),
     });
     const open: OpenMap = { map, replica, prefix };
+    return this.#add(nowMs, open);
+  }
+
+  #add(nowMs: number, open: OpenMap): OpenMap {
+    const { map, prefix, replica } = open;
     const id = mapIdAt(prefix, 0);
-    this.#maps.set(name, open);
+    this.#maps.set(map.name, open);
     this.#byId.set(id, [...(this.#byId.get(id) ?? []), open]);
     replica.notePeers(
       nowMs,
@@ -307,11 +317,38 @@ export class Replicator {
   #onClosed(open: OpenMap): void {
     // The node has stopped, or is leaving and so hands the map over already.
     if (this.#isClosed || open.handedOver) return;
-    const { map, replica } = this.#touch(open);
+    const { replica } = this.#touch(open);
     replica.handOverClosed(this.#options.now(), (outcome) => {
       this.#drop(open);
-      if (outcome === 'failed' && replica.store.stats.written > 0) this.#options.notFlushed?.(map.name);
+      if (outcome === 'failed') this.#noteUnflushed(open);
+      else if (outcome === 'last' && replica.failedHolders.length > 0) {
+        replica.park();
+        this.#parked.add(this.#options.now(), open);
+      }
     });
+  }
+
+  #noteUnflushed({ map, replica }: OpenMap): void {
+    if (replica.store.stats.written > 0) this.#options.notFlushed?.(map.name);
+  }
+
+  #reviewParked(): void {
+    this.#mayResume = this.#parked.size > 0;
+  }
+
+  /** Continues the handover of a parked map, and returns true, if one of its holders has returned with the map. */
+  #resume(nowMs: number, parked: OpenMap): boolean {
+    const { map, replica } = parked;
+    const hasReturned = ({ name, startedMs }: Peer): boolean => {
+      const peer = this.#peers.get(name);
+      if (!peer || !isReachable(peer) || peer.startedMs !== startedMs) return false;
+      return this.#directory?.openedMs(peer, map.name) !== Number.POSITIVE_INFINITY;
+    };
+    const current = this.#maps.get(map.name);
+    if (current?.map.isClosed || !replica.failedHolders.some(hasReturned)) return false;
+    if (current) this.#touch(current).replica.inherit(replica);
+    else this.#onClosed(this.#add(nowMs, parked));
+    return true;
   }
 
   #drop(open: OpenMap): void {
@@ -322,6 +359,7 @@ export class Replicator {
     else this.#byId.delete(id);
     this.#maps.delete(map.name);
     this.#closes++;
+    this.#reviewParked();
     for (const maps of [this.#active, this.#unscheduled, this.#due]) maps.delete(open);
     this.#gate.forgetMap(open);
     replica.close(this.#options.now());
@@ -356,6 +394,7 @@ export class Replicator {
   /** Adds these peers, or updates them. */
   setPeers(nowMs: number, peers: readonly Peer[]): void {
     const changes: PeerChange[] = [];
+    this.#reviewParked();
     this.#holders.clear();
     for (const peer of peers) {
       const { name } = peer;
@@ -431,7 +470,7 @@ export class Replicator {
   /** When to call tick(); undefined without maps. */
   get dueMs(): number | undefined {
     this.#schedule();
-    return this.#maps.size > 0 ? Math.min(this.#clock.dueMs, this.#due.dueMs) : undefined;
+    return this.#maps.size > 0 ? Math.min(this.#clock.dueMs, this.#due.dueMs, this.#parked.dueMs) : undefined;
   }
 
   #schedule(): void {
@@ -441,6 +480,7 @@ export class Replicator {
 
   tick(nowMs: number): void {
     this.#clock.tick(nowMs);
+    for (const open of this.#parked.takeExpired(nowMs)) this.#noteUnflushed(open);
     this.#schedule();
     for (let left = MAPS_PER_TURN; left > 0; left--) {
       const open = this.#due.take(nowMs);
@@ -462,6 +502,10 @@ export class Replicator {
       this.#workOn(nowMs, open);
     }
     if (this.#needsDirectory) this.#fetchDirectory();
+    if (this.#mayResume) {
+      this.#mayResume = false;
+      this.#parked.offer((open) => this.#resume(nowMs, open));
+    }
     return this.hasWork;
   }
 

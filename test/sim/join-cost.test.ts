@@ -5,6 +5,7 @@ import { Layers } from '../../src/protocol/layer-runner/layers.ts';
 import { RELAYS } from '../../src/protocol/zones/zones.ts';
 import { coordinates, Simulation } from '../../src/sim/index.ts';
 import { MapStore } from '../../src/state/store/map-store.ts';
+import { LONG } from '../helpers/long.ts';
 import { sum } from '../helpers/simulations.ts';
 
 async function join(sim) {
@@ -38,6 +39,20 @@ it('the instance of a new member is listed in all zones within a gossip interval
     for (const { name } of sim.up) expect(sim.cluster(name).registry().instances('web')).toHaveLength(sim.nodes.size);
     await sim.runAsync(2000);
   }
+});
+
+it('150 members that register at once need few streams', LONG, async () => {
+  const sim = new Simulation({ seed: 1, history: 0 });
+  for (let i = 0; i < 150; i++) sim.addNode(`n${i}`, { zone: `z${i % 3}` });
+  sim.acquaint();
+  sim.run(3000);
+  const streams = () => sim.up.reduce((count, { traffic }) => count + traffic.streamsOpened, 0);
+  const before = streams();
+  const registries = sim.up.map(({ name }) => sim.cluster(name).registry());
+  for (const registry of registries) void registry.register({ name: 'web', port: 8000 });
+  await sim.runAsync(625);
+  expect(registries.map((registry) => registry.instances('web').length)).toEqual(Array(150).fill(150));
+  expect(streams() - before).toBeLessThanOrEqual(23);
 });
 
 it('in an idle cluster only relays have a layer timer, and not every member scans the owners', async () => {

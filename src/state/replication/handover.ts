@@ -14,8 +14,6 @@ export interface HandoverRequest {
   readonly idleMs: number;
   /** True when the cluster has another live member. Such a member might be about to announce the map. */
   hasCompany(): boolean;
-  /** True while the handover should wait for a member that has the map, but cannot be reached. */
-  awaitsReturn?(): boolean;
   done(outcome: HandoverOutcome): void;
 }
 
@@ -67,8 +65,8 @@ export class Handover {
     const candidates = nearest.length >= MEMBERS ? nearest : staying(this.#peers.names);
     const missing = candidates.filter((peer) => !complete.has(peer));
     const isTaken = wanted < MEMBERS;
-    const isOwed = !isTaken && (missing.length > 0 || this.#request.awaitsReturn?.() === true);
-    const isOver = wanted <= 0 || (missing.length === 0 && !isOwed && (isTaken || !this.#request.hasCompany()));
+    const isOwed = !isTaken && missing.length > 0;
+    const isOver = wanted <= 0 || (missing.length === 0 && (isTaken || !this.#request.hasCompany()));
     // Allow the full `idleMs` without progress only while no peer has a complete replica and some peer could still get
     // one. Otherwise give up after STALLED_MS at the latest.
     const idleMs = Math.min(this.#request.idleMs, isOwed ? HANDOVER_MS_MAX : STALLED_MS);

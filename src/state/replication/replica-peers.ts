@@ -174,6 +174,10 @@ export class ReplicaPeers {
     return !this.#hasMap(peer) && this.#remove(name, peer);
   }
 
+  clear(): void {
+    for (const name of this.names) this.#remove(name, this.#peers.get(name));
+  }
+
   /** Expires old "I do not have this map" answers, so that their senders are again presumed to have the map. */
   retry(nowMs: number): void {
     for (const [name, untilMs] of this.#refusedUntil) {

@@ -388,6 +388,7 @@ export class Replica {
   /** Does a piece of the waiting work. Returns false when there is none. */
   work(nowMs: number): boolean {
     this.#applyInherited(nowMs);
+    this.spreader.awaitPeers(nowMs);
     const peer = this.#exchanges.nextPeer;
     this.spreader.arrival = peer === undefined ? undefined : { nowMs, peer, by: 'exchange' };
     const { writers } = this.store.log;
@@ -443,6 +444,7 @@ export class Replica {
       this.#foldCounters(nowMs);
     }
     if (nowMs >= this.#exchangeDueMs) this.#exchangeWithAny(nowMs);
+    this.spreader.awaitPeers(nowMs);
     this.spreader.tick(nowMs);
   }
 
@@ -484,10 +486,14 @@ export class Replica {
   handOverClosed(nowMs: number, done: HandoverRequest['done']): void {
     this.#initialSync.cancel();
     this.#beginToLeave(nowMs);
-    const awaitsReturn = (): boolean => this.#collector.awaitsReturn;
-    const request = { idleMs: HANDOVER_MS_MAX, hasCompany: () => false, awaitsReturn, done };
-    if (this.#replicaPeers.size === 0 && !awaitsReturn()) done('last');
+    const request = { idleMs: HANDOVER_MS_MAX, hasCompany: () => false, done };
+    if (this.#replicaPeers.size === 0) done('last');
     else this.#handover = new Handover(nowMs, request, this.#replicaPeers, this.#prng, this.#comparisonsPort);
+  }
+
+  /** The processes that had the map when they failed or were cut off, and that may still return. */
+  get failedHolders(): Peer[] {
+    return this.#collector.failed;
   }
 
   #beginToLeave(nowMs: number): void {
@@ -504,9 +510,10 @@ export class Replica {
     const { store } = closed;
     // A zone's map and the cluster's map of the same name are different maps.
     if (closed.#options.isLocal !== this.#options.isLocal) return;
-    this.#inherited = Array.from(store.all(), (slot) => copyEntry(store.read(slot))).filter(
+    const shared = Array.from(store.all(), (slot) => copyEntry(store.read(slot))).filter(
       ({ key }) => key[0] !== KEY_SPACE.own && key[0] !== KEY_SPACE.horizon,
     );
+    this.#inherited = this.#inherited.concat(shared);
   }
 
   #applyInherited(nowMs: number): void {
@@ -532,6 +539,11 @@ export class Replica {
   close(nowMs: number): void {
     this.#exchanges.close(nowMs);
     this.#handover = undefined;
+  }
+
+  /** Forgets the peers, because the replica will hear of no changes while it is parked (see ParkedMaps). */
+  park(): void {
+    this.#replicaPeers.clear();
   }
 
   #exchangeWithAny(nowMs: number): void {

@@ -83,6 +83,9 @@ export class Spreader {
   #onceMs: number;
   #remoteMs: number;
   #gossipMs: number;
+  /** The time of the first send if other members turn out to open the map together with us. */
+  readonly #settledMs: number;
+  #firstPeerCount: number | undefined;
   /** When we compare the map with the other zones. undefined means that the next tick has to plan the comparison. */
   #compareMs: number | undefined = Number.POSITIVE_INFINITY;
 
@@ -102,7 +105,9 @@ export class Spreader {
     // Delay the first send, because the other members drop messages from a member that has only just joined and that
     // they do not know yet. The jitter keeps nodes that start together from sending together. The delay is
     // so short that slice leaders can forward the first records together with the announcement that we have maps.
-    this.#onceMs = nowMs + Math.ceil(options.gossipMs * (0.05 + prng.unit() / 20));
+    const jitter = prng.unit();
+    this.#onceMs = nowMs + Math.ceil(options.gossipMs * (0.05 + jitter / 20));
+    this.#settledMs = nowMs + Math.ceil(options.gossipMs * (0.25 + jitter / 2));
     this.#remoteMs = this.#onceMs;
     this.#gossipMs = this.#onceMs;
     this.#once = new RecordRumors(store);
@@ -177,6 +182,18 @@ export class Spreader {
       this.#remoteZones.set(zone, rumors);
       this.#planComparison(this.#store.node);
     }
+  }
+
+  /**
+   * Delays the first send further when peers appear just after the map was opened. More are then likely to follow, and
+   * each of them would have to fetch our records in an exchange. Call it in each turn.
+   */
+  awaitPeers(nowMs: number): void {
+    if (nowMs >= this.#settledMs) return;
+    this.#firstPeerCount ??= this.#peers.size;
+    if (this.#peers.size <= this.#firstPeerCount) return;
+    this.#onceMs = Math.max(this.#onceMs, this.#settledMs);
+    this.#remoteMs = Math.max(this.#remoteMs, this.#settledMs);
   }
 
   /** Sends the waiting records without the usual pause, because the replica is about to end. */

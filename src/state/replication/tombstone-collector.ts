@@ -76,7 +76,7 @@ export class TombstoneCollector {
   /** When the clock last jumped (see timeStepped()). */
   #steppedMs = Number.NEGATIVE_INFINITY;
   /** For each failed member that had the map, the time of its failure. The earliest comes first. */
-  readonly #failedMs = new Map<string, number>();
+  readonly #failed = new Map<string, { readonly peer: Peer; readonly atMs: number }>();
   /** The members whose tombstone checksum was missing, or differed from ours, at the last tick(). */
   missing: readonly string[] = [];
 
@@ -88,13 +88,13 @@ export class TombstoneCollector {
 
   /** Notes a change of a peer. `hadMap` is true when it shared the map before. */
   notePeer(nowMs: number, peer: Peer, hadMap: boolean): void {
-    if (isReachable(peer) || peer.hasLeft) this.#failedMs.delete(peer.name);
-    else if (hadMap) this.#failedMs.set(peer.name, nowMs);
+    if (isReachable(peer) || peer.hasLeft) this.#failed.delete(peer.name);
+    else if (hadMap) this.#failed.set(peer.name, { peer, atMs: nowMs });
   }
 
-  /** True while a member that had the map has failed or is cut off, and may still return. */
-  get awaitsReturn(): boolean {
-    return this.#failedMs.size > 0;
+  /** The members that had the map, have failed or are cut off, and may still return. */
+  get failed(): Peer[] {
+    return Array.from(this.#failed.values(), ({ peer }) => peer);
   }
 
   /** Call this when our time has jumped, because a young tombstone may then look old. */
@@ -115,12 +115,12 @@ export class TombstoneCollector {
     this.missing = [];
     const graceMs = GRACE_INTERVALS * intervalMs;
     if (nowMs - this.#steppedMs > graceMs) tombstones.collectUntil(wallMs - graceMs);
-    for (const [name, failedMs] of this.#failedMs) if (nowMs - failedMs > graceMs) this.#failedMs.delete(name);
+    for (const [name, { atMs }] of this.#failed) if (nowMs - atMs > graceMs) this.#failed.delete(name);
     // Delay collection until the failed members return or their grace period ends. We do so by not publishing our
     // checksum, without which no other member collects either.
-    if (this.#failedMs.size > 0 && tombstones.size <= AWAITED_SHARE * store.limits.records) return;
+    if (this.#failed.size > 0 && tombstones.size <= AWAITED_SHARE * store.limits.records) return;
     // A failed member's clock may be behind ours, and it would take a collected value for expired before its time.
-    const mayBeEarly = this.awaitsReturn && tombstones.hasExpiredSince(wallMs - TOLERANCE_MS);
+    const mayBeEarly = this.#failed.size > 0 && tombstones.hasExpiredSince(wallMs - TOLERANCE_MS);
     const keptMs = mayBeEarly ? Math.max(settleMs, TOLERANCE_MS) : settleMs;
     const untilMs = Math.floor((wallMs - keptMs) / intervalMs) * intervalMs;
     const sum = tombstones.sum(untilMs);

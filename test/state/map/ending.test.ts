@@ -41,6 +41,7 @@ describe('close()', () => {
 
   it.each([
     [5000, true, []],
+    [20_000, true, []],
     [40_000, false, ['HEARSAY_MAP_LOST']],
   ])('in a partition of %i ms delivers the write, or says that it has not', async (ms, isKept, expected) => {
     const { sim, clusters, warnings } = await programs(['a', 'b']);
@@ -53,6 +54,37 @@ describe('close()', () => {
     heal();
     await sim.runAsync(40_000);
     expect([other.has('k'), warnings]).toEqual([isKept, expected]);
+  });
+
+  it.each(['a', 'b', 'c'])('by the last living holder ends the map, so %s opens an empty one', async (opener) => {
+    const { sim, clusters } = await programs(['a', 'b', 'c']);
+    const [map] = clusters.slice(0, 2).map((cluster) => cluster.map('m'));
+    for (const i of range(20)) map.set(`k${i}`, 'old');
+    await sim.runAsync(3000);
+    sim.crash('b');
+    await sim.runAsync(60_000);
+    map.close();
+    await sim.runAsync(10_000);
+    sim.restart('b');
+    await sim.cluster('b').join(['a']);
+    const next = sim.cluster(opener).map('m');
+    await sim.untilAsync(next.synced(), 3000);
+    await sim.runAsync(30_000);
+    expect(next.size).toBe(0);
+  });
+
+  it('in a partition delivers the write although the name is opened again', async () => {
+    const { sim, clusters, warnings } = await programs(['a', 'b']);
+    const [map, other] = clusters.map((cluster) => cluster.map('m'));
+    await sim.runAsync(3000);
+    const heal = sim.partition(['a']);
+    await sim.untilAsync(() => map.peers.length === 0, 20_000);
+    map.set('k', 'v');
+    map.close();
+    const next = clusters[0].map('m');
+    heal();
+    await sim.runAsync(40_000);
+    expect([other.has('k'), next.has('k'), warnings]).toEqual([true, true, []]);
   });
 
   it('by all holders at once ends the map without a warning', async () => {
