@@ -16,8 +16,8 @@ import { Takeover } from './takeover.ts';
  */
 const STABLE_MS = 1000;
 /**
- * Replaces STABLE_MS when a quorum is configured, ms. The hosts must then be unchanged for this long before every
- * claim, not only the first, so that the lease of a dead host expires before its shards are claimed.
+ * Replaces STABLE_MS when a quorum is configured, ms. The hosts must then be unchanged (see Stability) for this long
+ * before every claim, not only the first, so that the lease of a dead host expires before its shards are claimed.
  */
 const LEASED_STABLE_MS = QUORUM_LEASE_MS + 100;
 /** The pause before an incomplete claim is retried. */
@@ -27,6 +27,8 @@ const RETRY = { firstMs: 30, maxMs: 270 };
  * a member that has not, ms.
  */
 const UNINFORMED_WARNING_MS = 10_000;
+/** A warning says when changes of the hosts have put a claim off for this long, ms. */
+const UNSTABLE_WARNING_MS = 10_000;
 /** Margin for timers, which may fire a little early, ms. */
 const TIMER_SLACK_MS = 2;
 
@@ -59,6 +61,9 @@ export class Claims {
   readonly #context: Context;
   readonly #copies: Copies;
   readonly #port: ClaimPort;
+  readonly #startedMs: number;
+  /** The latest period in which a claim has waited for the hosts to be stable. */
+  #unstable = { fromMs: 0, untilMs: Number.NEGATIVE_INFINITY };
   #isRunning = false;
   #isReady = false;
   #uninformedMs: number | undefined;
@@ -71,6 +76,7 @@ export class Claims {
     this.#context = context;
     this.#copies = copies;
     this.#port = port;
+    this.#startedMs = context.clock.now();
   }
 
   /** The earliest time for a claim. Infinity while one is running. */
@@ -82,7 +88,9 @@ export class Claims {
 
   get takeover(): Takeover {
     const { hosts, clock } = this.#context;
-    return new Takeover(hosts, this.#port.takeoverMs, clock.now(), this.#port.presence.generation === 0);
+    // The established hosts know better than a newcomer since when a host has been silent, and each claim asks them.
+    const isNew = this.#port.presence.generation === 0 && !this.#isNewcomer;
+    return new Takeover(hosts, this.#port.takeoverMs, clock.now(), isNew);
   }
 
   /**
@@ -99,6 +107,17 @@ export class Claims {
       context.warn('HEARSAY_SHARD_FAULT', 'unheard', message, { member });
     }
     return member === undefined;
+  }
+
+  /** Called while shards are wanted. Warns when the hosts have not been stable for a long time. */
+  checkStable(): void {
+    const nowMs = this.#context.clock.now();
+    const fromMs = nowMs < this.#unstable.untilMs ? this.#unstable.fromMs : nowMs;
+    this.#unstable = { fromMs, untilMs: this.#stableAtMs };
+    if (nowMs - fromMs < UNSTABLE_WARNING_MS) return;
+    const message =
+      'no shard is taken over while the hosts keep changing; if one is in a crash loop, set `minUptimeMs`';
+    this.#context.warn('HEARSAY_SHARD_FAULT', 'unstable', message);
   }
 
   async run(): Promise<void> {
@@ -149,19 +168,35 @@ export class Claims {
       if (copy) return [{ ...found, copy: { phase: copy.phase, epoch: copy.epoch } }];
       return found.version > 0 || found.isClaiming || isAwaited ? [found] : [];
     });
+    const isNewcomer = this.#isNewcomer;
+    const hasWaited = this.#stableAtMs <= clock.now() && !presence.isHolding;
     return {
       isReady: this.#isReady,
-      isStable: this.#stableAtMs <= clock.now() && !presence.isHolding,
+      isStable: hasWaited && !isNewcomer,
+      ...(hasWaited && isNewcomer && { isNewcomer }),
       generation: presence.generation,
       hosts: hosts.differingFrom(digest),
       findings,
     };
   }
 
+  /**
+   * True while this host has just started beside a quorum of established ones. It may crash again before its list of
+   * hosts is stable, so it waits only for the departures that it has seen, and does not count towards a claim's quorum.
+   */
+  get #isNewcomer(): boolean {
+    const { clock, hosts, record } = this.#context;
+    if (clock.now() - this.#startedMs >= LEASED_STABLE_MS) return false;
+    return (
+      hosts.view.hosts.filter(({ since }) => since < record.since - LEASED_STABLE_MS).length > this.#port.lease.needed
+    );
+  }
+
   /** The time from which the list of hosts has been stable long enough for a claim. */
   get #stableAtMs(): number {
     const { lease, presence } = this.#port;
-    const { changedMs } = this.#context.hosts;
+    const { stability } = this.#context.hosts;
+    const changedMs = this.#isNewcomer ? stability.departedMs : stability.changedMs;
     if (lease.needed > 0) return Math.max(changedMs, lease.lostZoneContactMs) + LEASED_STABLE_MS;
     return presence.generation === 0 ? changedMs + STABLE_MS : 0;
   }
@@ -203,7 +238,7 @@ export class Claims {
 
   /**
    * Asks all other hosts which of the shards in #claiming they have. Resolves with their replies, or with undefined if
-   * a host has not replied or the hosts disagree on the host list.
+   * a host has not replied, the hosts disagree on the host list, or no quorum of them has a stable list.
    */
   async #survey(view: HostsView, generation: number): Promise<Round | undefined> {
     const context = this.#context;
@@ -212,22 +247,25 @@ export class Claims {
     const round = new Map<Host, readonly Finding[]>();
     const others = view.hosts.filter(({ name }) => name !== port.node);
     const { lapses } = this.#port.presence;
+    let stable = Number(!this.#isNewcomer && this.#stableAtMs <= context.clock.now());
     const ask = async (host: Host): Promise<void> => {
       const reply = await context.control(host.name, survey, isSurveyReply);
       if (!('record' in reply) || !reply.fields) return;
-      const { isReady, isStable, hosts: named, findings } = reply.fields;
+      const { isReady, isStable, isNewcomer, hosts: named, findings } = reply.fields;
       this.#port.presence.learn(reply.fields.generation);
       hosts.learnAll(named);
       for (const { id, copy } of findings) if (copy) this.owners.set(id, host.name);
       // Discard a reply that names a host that we do not know. We have not surveyed that host, and it may have any
       // shard.
-      if (!isStable || named.some(({ name }) => !view.host(name))) return;
+      if (!(isStable || isNewcomer) || named.some(({ name }) => !view.host(name))) return;
       this.#isReady ||= isReady;
+      if (isStable) stable++;
       round.set(host, findings);
     };
     await Promise.all(others.map(ask));
     const isPresent = this.#port.mayServe() && lapses === this.#port.presence.lapses && !context.isStopped;
-    return round.size === others.length && hosts.view === view && isPresent ? round : undefined;
+    const isComplete = round.size === others.length && stable > this.#port.lease.needed;
+    return isComplete && hosts.view === view && isPresent ? round : undefined;
   }
 
   /**

@@ -1,5 +1,6 @@
 import { type Host, type HostRecord, HostsView, recordOf, STAGE } from './hosts.ts';
 import type { ShardsPort } from './port.ts';
+import { Stability } from './stability.ts';
 import type { HostLosses } from './types.ts';
 
 /** A host that is gone is remembered for this long, ms. It is also the highest `takeoverMs`. */
@@ -24,6 +25,7 @@ export class HostList {
   readonly #records = new Map<string, HostRecord>();
   readonly #departures = new Map<string, Departure>();
   readonly #losses = new Map<string, HostLosses>();
+  readonly #stability: Stability;
   #view = new HostsView([]);
   #changedMs: number;
   #isStale = false;
@@ -32,6 +34,12 @@ export class HostList {
     this.#name = name;
     this.#port = port;
     this.#changedMs = port.clock.now();
+    this.#stability = new Stability(this.#changedMs, (host) => this.hasEnded(host.name, host.life));
+  }
+
+  get stability(): Stability {
+    if (this.#isStale) this.#refresh();
+    return this.#stability;
   }
 
   /** When the view last changed. */
@@ -135,6 +143,7 @@ export class HostList {
     const differs = (host: Host, i: number): boolean =>
       (['version', 'storage', 'excluded'] as const).some((field) => host[field] !== this.#view.all[i]?.[field]);
     if (view.digest !== this.#view.digest || view.all.some(differs)) {
+      this.#stability.onChange(this.#view, view, port.node, port.clock.now());
       this.#view = view;
       this.#changedMs = port.clock.now();
     }

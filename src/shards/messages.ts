@@ -114,6 +114,8 @@ export interface SurveyReply {
   readonly isReady: boolean;
   /** True when the replying host's list of hosts has been unchanged for long enough that shards may be claimed. */
   readonly isStable: boolean;
+  /** Set when `isStable` is false only because the host has just started. Earlier releases survey it again. */
+  readonly isNewcomer?: boolean;
   readonly generation: number;
   /** All hosts that the replying host knows. Empty when the request's `digest` shows that both lists are equal. */
   readonly hosts: readonly Host[];
@@ -345,10 +347,11 @@ function isControl(fields: Fields): fields is Fields & Control {
 }
 
 export function isSurveyReply(fields: Fields): fields is Fields & SurveyReply {
-  const { isReady, isStable, generation, hosts, findings } = fields;
+  const { isReady, isStable, isNewcomer = false, generation, hosts, findings } = fields;
   return (
     isFlag(isReady) &&
     isFlag(isStable) &&
+    isFlag(isNewcomer) &&
     isCounter(generation) &&
     isListOf(hosts, isHost) &&
     isListOf(findings, isFinding)

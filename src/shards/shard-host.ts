@@ -418,7 +418,9 @@ export class ShardHost {
 
   #startClaim(): void {
     const { claims } = this;
-    if (claims.wanted.size > 0 && !this.#waitsUntil(claims.dueMs)) void claims.run().then(() => this.#wake());
+    if (claims.wanted.size === 0) return;
+    claims.checkStable();
+    if (!this.#waitsUntil(claims.dueMs)) void claims.run().then(() => this.#wake());
   }
 
   #report(hasQuorum: boolean): void {
