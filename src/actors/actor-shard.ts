@@ -144,7 +144,8 @@ export class ActorShard {
     }
     mailbox.run = run;
     const invocation = { host, key, request, run };
-    if (isAlarm) mailbox.attempt = new AlarmAttempt(invocation);
+    const attempt = isAlarm ? new AlarmAttempt(invocation, this.#alarms) : undefined;
+    mailbox.attempt = attempt;
     let outcome: Effect | { readonly error: unknown };
     let hasAlarmChanged = false;
     try {
@@ -154,12 +155,10 @@ export class ActorShard {
       const stored = reading instanceof Promise ? await reading : reading;
       if (this.#isClosed) throw MOVED;
       run.session = session;
-      const running = mailbox.attempt?.run(session, stored) ?? invoke(invocation, stored);
+      const running = attempt?.run(session, stored) ?? invoke(invocation, stored);
       outcome = running instanceof Promise ? await running : running;
-      // Write if the state has changed. Also write if an alarm has fired for an actor that does not exist, because that
-      // write deletes the orphaned alarm. Such an alarm is left behind when a host without alarm support deletes an
-      // actor.
-      if (outcome.state !== stored || (isAlarm && !stored)) session.write(key, outcome.state, sendByMs);
+      if (attempt) outcome = attempt.write(session, stored, outcome);
+      else if (outcome.state !== stored) session.write(key, outcome.state, sendByMs);
       hasAlarmChanged = outcome.state?.alarm !== stored?.alarm;
     } catch (error) {
       outcome = { error };
@@ -168,7 +167,7 @@ export class ActorShard {
       if (!run.session && !isAlarm && error instanceof Refusal) refuseWaiting(mailbox, error);
     }
     run.isOver = true;
-    if (isAlarm) this.#alarms?.onAttempted(key, 'error' in outcome || outcome.failure !== undefined);
+    attempt?.end('error' in outcome ? undefined : outcome);
     passTurn(mailbox);
     try {
       // Wait for the store's confirmation even if the method has thrown, because its exception may depend on stale

@@ -7,7 +7,6 @@ import type { ActorsOptions, AlarmContext } from './types.ts';
 
 const MAILBOX = 1024;
 const COUNT = 256;
-const ALARM_CONCURRENCY = 128;
 const STORED_IDLE_MS = 300_000;
 /**
  * The default `takeoverMs` for actors without a store. Their state is lost when another host takes over, so the wait
@@ -36,7 +35,7 @@ export interface Definition {
   readonly alarm: Method | undefined;
   /** The reason why these actors cannot have alarms, if there is one. */
   readonly alarmProblem: string | undefined;
-  readonly alarmConcurrency: number;
+  readonly alarmConcurrency: number | undefined;
   readonly store: ActorStore | undefined;
   readonly version: number;
   readonly migrate: ((state: unknown, version: number) => unknown) | undefined;
@@ -54,7 +53,7 @@ export function definitionOf(name: string, given: ActorsOptions<unknown, unknown
   const { init, alarm, store, migrate, onLoss, ...options } = converted(given, FORMS);
   const { version = 1, mailbox = MAILBOX, timeoutMs = TIMEOUT_MS, idleMs = store ? STORED_IDLE_MS : 0 } = options;
   const { count = COUNT, quorum, minUptimeMs, takeoverMs = store ? undefined : MEMORY_TAKEOVER_MS } = options;
-  const { alarmConcurrency = ALARM_CONCURRENCY } = options;
+  const { alarmConcurrency } = options;
   const methods = new Map(Object.entries(Object(options.methods)) as [string, Method][]);
   const problems = unknownKeys('', { ...given }, Object.keys(FORMS));
   const expect = (isValid: boolean, field: string, expected: string): void => {
@@ -71,7 +70,7 @@ export function definitionOf(name: string, given: ActorsOptions<unknown, unknown
   const isStore = [store?.acquire, store?.load, store?.commit].every((operation) => typeof operation === 'function');
   expect(store === undefined || isStore, 'store', 'a store, such as postgresStore(pool)');
   for (const [field, value] of Object.entries({ version, mailbox, timeoutMs, alarmConcurrency }))
-    expect(isIntegerWithin(value, 1, INT32_MAX), field, `a whole number from 1 to ${INT32_MAX}`);
+    expect(value === undefined || isIntegerWithin(value, 1, INT32_MAX), field, `a whole number from 1 to ${INT32_MAX}`);
   expect(isIntegerWithin(idleMs, 0, INT32_MAX), 'idleMs', `a whole number from 0 to ${INT32_MAX}`);
   if (problems.length > 0) throw invalidArgument(`actors: ${problems.join('; ')}`);
   const placement = { count, quorum, takeoverMs, minUptimeMs } as Definition['placement'];

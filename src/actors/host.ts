@@ -4,6 +4,7 @@ import type { Cluster, ShardGain, ShardLoss, Shards, ShardsOptions } from '../in
 import { ACTOR_HOOKS, type HostHooks, type HostPort } from '../util/actor-hooks.ts';
 import { type ActorHost, ActorShard } from './actor-shard.ts';
 import { AlarmScheduler, type AlarmSource } from './alarms/scheduler.ts';
+import { Suspects } from './alarms/suspects.ts';
 import { Deadline } from './deadline.ts';
 import type { Definition } from './definition.ts';
 import { MemoryStates } from './memory-states.ts';
@@ -18,9 +19,8 @@ import { ALARM, decodeRequest, describeRequest } from './wire.ts';
 export type ActorsCluster = Pick<Cluster, 'shards' | 'self'>;
 
 /** The parts of a host that depend on whether it keeps its actors in a store or only in memory. */
-interface Storage {
+interface Storage extends AlarmSource {
   readonly callbacks: ShardsOptions<ActorShard> & { readonly [ACTOR_HOOKS]: HostHooks<ActorShard> };
-  readonly nextAlarms: AlarmSource;
 }
 
 /** The parts of a host that are the same whether it keeps its actors in a store or only in memory. */
@@ -41,6 +41,7 @@ export function hostActors(cluster: ActorsCluster, definition: Definition): Shar
     definition,
     clock,
     deadline: new Deadline(clock, timeoutMs),
+    suspects: Suspects.of(cluster, clock),
     nextRun: () => process + ++runs,
     wallMs: () => port.wallMs(),
     random: () => port.random(),
@@ -48,7 +49,7 @@ export function hostActors(cluster: ActorsCluster, definition: Definition): Shar
     hooks: {
       attach(given) {
         port = given;
-        if (!alarmProblem) scheduler = new AlarmScheduler(port, clock, storage.nextAlarms, alarmConcurrency);
+        if (!alarmProblem) scheduler = new AlarmScheduler(port, clock, storage, host.suspects, alarmConcurrency);
       },
       alarmStats: () => scheduler?.monitor.stats,
       describe: describeRequest,
@@ -93,7 +94,11 @@ function withStore(host: Host, store: ActorStore, process: string): Storage {
     const shard = { store: client, id, clock, idleMs: definition.idleMs, signal };
     return host.open(given, (isBusy) => new StoredStates({ ...shard, isBusy }));
   };
-  return { callbacks: { [ACTOR_HOOKS]: hooks, gain }, nextAlarms: (...query) => client.nextAlarms(...query) };
+  return {
+    callbacks: { [ACTOR_HOOKS]: hooks, gain },
+    nextAlarms: (...query) => client.nextAlarms(...query),
+    isCongested: () => client.isCongested,
+  };
 }
 
 function inMemory(host: Host, port: () => HostPort): Storage {
@@ -127,5 +132,6 @@ function inMemory(host: Host, port: () => HostPort): Storage {
       ...(onLoss && { onLoss: reportLoss }),
     },
     nextAlarms: (shards, until, limit) => shards.flatMap((id) => opened.get(id)?.nextAlarms(id, until, limit) ?? []),
+    isCongested: () => false,
   };
 }

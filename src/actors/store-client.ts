@@ -8,12 +8,17 @@ import { LoadQueue } from './load-queue.ts';
 import {
   type ActorStore,
   type AlarmStore,
+  HAS_QUEUE,
   type NextAlarm,
+  type PooledStore,
   type StateChanges,
   type StoredActor,
   unchanged,
 } from './store.ts';
 import { StoreHealth } from './store-health.ts';
+
+/** A commit has queued somewhere if it takes longer than the fastest one by this share of `timeoutMs`. */
+const QUEUED_SHARE = 1 / 16;
 
 /**
  * Runs one host's operations on its store, and limits each to `timeoutMs`. When an operation fails, the host gives a
@@ -21,7 +26,7 @@ import { StoreHealth } from './store-health.ts';
  */
 export class StoreClient {
   readonly health: StoreHealth;
-  readonly #store: ActorStore;
+  readonly #store: PooledStore;
   /** The same store, if this host runs alarms. */
   readonly #alarmStore: AlarmStore | undefined;
   readonly #clock: ShardClock;
@@ -32,6 +37,8 @@ export class StoreClient {
   #identity: number;
   #verification: Promise<void> | undefined;
   #hasAcquired = false;
+  #fastestCommitMs = Number.POSITIVE_INFINITY;
+  #congestedUntilMs = Number.NEGATIVE_INFINITY;
 
   /** `process` identifies this process, and differs between hosts. */
   constructor(store: ActorStore, definition: Definition, port: StorePort, clock: ShardClock, process: string) {
@@ -44,6 +51,11 @@ export class StoreClient {
     this.#deadline = new Deadline(clock, definition.timeoutMs);
     this.#identity = hashOf(process) + 1;
     this.health = new StoreHealth(port, clock, () => this.#probe());
+  }
+
+  /** True while further load would only lengthen a queue, in the pool or in the database. */
+  get isCongested(): boolean {
+    return this.#clock.now() < this.#congestedUntilMs || this.#store[HAS_QUEUE]?.() === true;
   }
 
   /**
@@ -84,8 +96,11 @@ export class StoreClient {
   async commit(shard: number, token: number, changes: StateChanges): Promise<boolean> {
     const { name, timeoutMs } = this.#definition;
     const args = [name, shard, token, changes, timeoutMs] as const;
-    if (await this.#watched('commit', () => this.#alarmStore?.commitActors(...args) ?? this.#store.commit(...args)))
-      return true;
+    const beganMs = this.#clock.now();
+    const commit = () => this.#alarmStore?.commitActors(...args) ?? this.#store.commit(...args);
+    const isCommitted = await this.#watched('commit', commit);
+    this.#noteCommit(this.#clock.now() - beganMs);
+    if (isCommitted) return true;
     this.#port.warn('token', `another host has acquired shard ${shard}, as happens in a partition`);
     return false;
   }
@@ -98,6 +113,13 @@ export class StoreClient {
 
   nextTurn(): Promise<void> {
     return new Promise((resolve) => this.#port.soon(resolve));
+  }
+
+  #noteCommit(ms: number): void {
+    this.#fastestCommitMs = Math.min(this.#fastestCommitMs, ms);
+    // If the queue remains, the next commit shows that before this time is over.
+    if (ms - this.#fastestCommitMs > QUEUED_SHARE * this.#definition.timeoutMs)
+      this.#congestedUntilMs = this.#clock.now() + 2 * ms;
   }
 
   async #verify(shard: number): Promise<void> {

@@ -96,6 +96,13 @@ export interface AlarmStore extends ActorStore {
   ): Promise<NextAlarm[]>;
 }
 
+export const HAS_QUEUE: unique symbol = Symbol.for('hearsay.actors.hasQueue');
+
+/** A store that knows whether queries wait for a connection of its pool. */
+export interface PooledStore extends ActorStore {
+  [HAS_QUEUE]?(): boolean;
+}
+
 export function keepsAlarms(store: ActorStore): store is AlarmStore {
   const { loadActor, commitActors, nextAlarms } = store as AlarmStore;
   return [loadActor, commitActors, nextAlarms].every((operation) => typeof operation === 'function');

@@ -41,7 +41,7 @@ export interface AlarmContext extends ActorContext {
 export interface AlarmRun {
   /** The time that the alarm was set to, ms since 1970. */
   readonly at: number;
-  /** The number of this attempt: 1, plus the handler's failures so far. With a store, a crash counts as a failure. */
+  /** The number of this attempt: 1, plus the failures so far. With a store, a crash counts if the handler ran alone. */
   readonly attempt: number;
 }
 
@@ -109,7 +109,10 @@ export interface ActorsOptions<State, Methods> extends Pick<ShardsOptions, 'coun
    * minutes.
    */
   readonly alarm?: ((this: AlarmContext, state: NoInfer<State>, run: AlarmRun) => unknown) | undefined;
-  /** Maximum number of `alarm` handlers that one host runs at once. Further alarms wait. Default 128. */
+  /**
+   * Maximum number of `alarm` handlers that one host runs at once. Further alarms wait. By default the limit is 128
+   * while the store is congested, and 16,384 otherwise.
+   */
   readonly alarmConcurrency?: number | undefined;
   /** Where state survives a crash. Without it, state lives in memory and moves with its shard. */
   readonly store?: ActorStore | AlarmStore | undefined;

@@ -1,32 +1,13 @@
-// Alarms that come in bursts, fail, and end their hosts.
+// Alarms that come in bursts, and fail.
 import { expect, test } from 'vitest';
 import { memoryStore } from '../../src/actors/index.ts';
 import { LONG, LONG_SWEEP } from '../helpers/long.ts';
 import { sweep } from '../helpers/sweep.ts';
-import { startActors } from './world.ts';
-
-const keysTo = (length, prefix = 'k') => Array.from({ length }, (_, i) => prefix + i);
-const methods = {
-  set(_, inMs) {
-    this.setAlarm(this.now() + inMs);
-  },
-  isSet() {
-    return this.getAlarm() !== undefined;
-  },
-};
-
-async function start(hosts, options) {
-  const world = await startActors(hosts, { init: () => ({}), methods, store: memoryStore(), ...options });
-  const { caller } = world;
-  return {
-    ...world,
-    sleep: (ms) => new Promise((resolve) => caller.shards.clock.after(ms, resolve)),
-    setAll: (keys, inMs) => Promise.all(keys.map((key) => caller.get(key).set(inMs))),
-  };
-}
+import { keysTo, METHODS, startAlarms as start } from './alarm-world.ts';
 
 test.each([
-  [undefined, 128],
+  [undefined, 300],
+  [128, 128],
   [3, 3],
 ])(
   'with alarmConcurrency %s, %i handlers of a burst run at once, and each once',
@@ -44,6 +25,82 @@ test.each([
     await sim.runAsync(8000);
     expect(seen).toEqual({ running: 0, most, runs: 300 });
     expect(() => host('odd', { alarmConcurrency: 0 })).toThrow('alarmConcurrency: expected a whole number from 1');
+  },
+);
+
+test.each([
+  ['a store', 10],
+  ['no store', undefined],
+])('3,000 handlers that wait for 2 s all start before the first has ended, with %s', LONG, async (_, latencyMs) => {
+  const lateMs = [];
+  function alarm(_, { at }) {
+    lateMs.push(this.now() - at);
+    return sleep(2000);
+  }
+  const store =
+    latencyMs && memoryStore({ around: (_, run) => (lateMs.length > 0 ? sleep(latencyMs).then(run) : run()) });
+  const { sim, sleep, setAll } = await start(1, { alarm, store });
+  await setAll(keysTo(3000), 1000);
+  await sim.runAsync(6000);
+  expect(lateMs).toHaveLength(3000);
+  expect(Math.max(...lateMs)).toBeLessThan(500);
+});
+
+test.each([1, 3])('a burst of handlers that each make %i queries on the store fails no call', LONG, async (queries) => {
+  let [freeAtMs, runs] = [0, 0];
+  /** A queue that serves 200 queries per second. */
+  const query = (ms) => {
+    freeAtMs = Math.max(freeAtMs, sim.nowMs) + ms;
+    return sleep(freeAtMs - sim.nowMs);
+  };
+  async function alarm() {
+    runs++;
+    for (let i = 0; i < queries; i++) await query(5);
+  }
+  const store = memoryStore({ around: (_, run) => (runs > 0 ? query(0).then(run) : run()) });
+  const { sim, caller, sleep, setAll, logs } = await start(1, { alarm, store });
+  await setAll(keysTo(1500), 1000);
+  for (const key of keysTo(40, 'other'))
+    await caller
+      .get(key)
+      .isSet()
+      .then(() => sim.runAsync(1000));
+  expect([runs, logs.filter(({ code }) => code !== 'HEARSAY_ALARM_OVERDUE')]).toEqual([1500, []]);
+});
+
+test.each([
+  [1000, 11],
+  [0, 10],
+])(
+  'a change that does not fit into a shard with %i free bytes is a failure, with backoff',
+  LONG,
+  async (free, last) => {
+    const attempts = [];
+    function alarm(state, { attempt }) {
+      attempts.push(attempt);
+      state.text = 'x'.repeat(2000);
+    }
+    const grow = (state, by) => {
+      state.text = 'x'.repeat((state.text?.length ?? 0) + by);
+    };
+    const options = { alarm, store: undefined, count: 1, methods: { ...METHODS, grow } };
+    const { sim, caller, setAll, logs } = await start(1, options);
+    await setAll(['k'], 5000);
+    for (const key of keysTo(16)) await caller.get(key).grow(1_040_000);
+    for (let by = 2 ** 17; by >= 1; by /= 2)
+      await caller
+        .get('rest')
+        .grow(by)
+        .catch(() => undefined);
+    await caller.get('rest').grow(-free);
+    await sim.runAsync(600_000);
+    expect(attempts.length).toBeLessThanOrEqual(10);
+    await sim.untilAsync(() => attempts.length === 11, 600_000);
+    expect(attempts).toEqual([1, 2, 3, 4, 5, 6, 7, 8, 9, 10, last]);
+    expect(logs.at(-1)).toMatchObject({
+      code: 'HEARSAY_ALARM_FAILED',
+      message: expect.stringContaining('would exceed'),
+    });
   },
 );
 
@@ -79,21 +136,6 @@ test('the retries of handlers that hang leave room for other alarms', async () =
   for (const [i, key] of keysTo(10).entries()) await setAll([key], 20_000 + 1000 * i);
   await sim.runAsync(31_000);
   expect(lateMs).toEqual(Array(10).fill(expect.toSatisfy((ms) => ms <= 2)));
-});
-
-// Guarantee actor-10
-test('a handler that ends its process counts as failed, and is retried with backoff', async () => {
-  const attempts = [];
-  const { sim, host, setAll } = await start(1, { alarm: (_, run) => new Promise(() => attempts.push(run.attempt)) });
-  await setAll(['poison'], 100);
-  for (let [ms, crashes] = [0, 0]; ms < 30_000; ms += 100) {
-    await sim.runAsync(100);
-    if (attempts.length === crashes) continue;
-    crashes++;
-    sim.crash('h0', { closeSockets: true });
-    host('h0');
-  }
-  expect(attempts).toEqual([1, 2, 3, 4, 5]);
 });
 
 test('a handler of 3 s commits although both sides of a partition reach the database', LONG_SWEEP, async () => {

@@ -7,6 +7,9 @@ import type { Session } from '../states.ts';
 import type { StoredActor, StoredAlarm } from '../store.ts';
 import type { AlarmRun } from '../types.ts';
 import { ALARM } from '../wire.ts';
+import { crashesOf, withCrashes } from './crash-count.ts';
+import type { ShardAlarms } from './shard-alarms.ts';
+import { type RunningAttempt, SUSPECT_CRASHES, type Suspects } from './suspects.ts';
 
 /** The pause after a failure. It gets half of the usual jitter, so the first one is 1 to 1.3 s. */
 const RETRY = { firstMs: 1334, maxMs: 300_000 };
@@ -14,52 +17,81 @@ const RETRY = { firstMs: 1334, maxMs: 300_000 };
 const UNREADABLE = { firstMs: 2000, maxMs: 30_000 };
 /** How long an aborted handler gets to end, ms. */
 const ABORT_MS = 50;
+/** No caller waits for an alarm, so its writes have no deadline. */
+const NEVER = Number.POSITIVE_INFINITY;
 
-export type AlarmHost = Invocation['host'] & Pick<HostPort, 'random' | 'intercept'> & { readonly clock: ShardClock };
+export type AlarmHost = Invocation['host'] &
+  Pick<HostPort, 'random' | 'intercept'> & { readonly clock: ShardClock; readonly suspects: Suspects };
+
+type AlarmedActor = StoredActor & { readonly alarm: StoredAlarm };
 
 /** One attempt to run an actor's alarm. Its Effect is the handler's change, or else postpones the alarm. */
 export class AlarmAttempt {
   readonly #invocation: Invocation & { readonly host: AlarmHost };
+  readonly #alarms: ShardAlarms | undefined;
+  #running: RunningAttempt | undefined;
   #isInterrupted = false;
   #stopWaiting: (() => void) | undefined;
 
-  constructor(invocation: Invocation & { readonly host: AlarmHost }) {
+  constructor(invocation: Invocation & { readonly host: AlarmHost }, alarms: ShardAlarms | undefined) {
     this.#invocation = invocation;
+    this.#alarms = alarms;
   }
 
   async run(session: Session, stored: StoredActor | undefined): Promise<Effect> {
     const { host, key } = this.#invocation;
-    if (!stored?.alarm || stored.alarm.dueAt > host.wallMs()) return { answer: NO_RESULT, state: stored };
+    if (!hasAlarm(stored) || stored.alarm.dueAt > host.wallMs()) return { answer: NO_RESULT, state: stored };
     const { at, failures } = stored.alarm;
     const attempt = failures + 1;
-    const moved = (alarm: Omit<StoredAlarm, 'at'>): StoredActor => ({ ...stored, alarm: { at, ...alarm } });
-    const failed = (): StoredActor =>
-      moved({ failures: attempt, dueAt: host.wallMs() + backoffMs(RETRY, attempt, host.random() / 2) });
+    const crashes = host.definition.store ? crashesOf(stored.alarm) : 0;
+    const unrun = (dueAt: number): Effect => ({ answer: NO_RESULT, state: moved(stored, failures, dueAt, crashes) });
     const refusal = versionRefusal(host.definition, stored);
     if (refusal) {
       // This is no failure of the handler and is not counted, so the backoff follows from how late the alarm is.
       const tries = 1 + Math.log2(1 + (host.wallMs() - at) / UNREADABLE.firstMs);
       const dueAt = host.wallMs() + backoffMs(UNREADABLE, tries, host.random());
-      return { answer: NO_RESULT, state: moved({ failures, dueAt }), failure: { error: refusal, attempt } };
+      return { ...unrun(dueAt), failure: { error: refusal, attempt } };
     }
-    if (host.definition.store) {
-      // Store the attempt as failed before it begins. A handler that ends its process, or whose host loses the fencing
-      // token, cannot do so afterwards, and would run again at once on the next host.
-      session.write(key, failed(), Number.POSITIVE_INFINITY);
-      await session.confirm();
-    }
-    const unrun = (dueAt: number): Effect => ({ answer: NO_RESULT, state: moved({ failures, dueAt }) });
+    if (crashes >= SUSPECT_CRASHES && !this.#alarms?.hasTurn(key))
+      return { answer: NO_RESULT, state: stored, isSuspect: true };
+    if (host.definition.store) await this.#storeAsCrashed(session, stored, crashes);
     if (this.#isInterrupted) return unrun(stored.alarm.dueAt);
     const timeoutAt = host.wallMs() + host.definition.timeoutMs;
+    this.#alarms?.onHandling(key);
     return new Promise((resolve) => {
       // The handler ignores its signal. The next owner waits for its timeout, so that the two runs do not overlap.
       this.#stopWaiting = () => resolve(unrun(timeoutAt));
       const end = (effect: Effect): void => resolve(this.#isInterrupted ? unrun(host.wallMs()) : effect);
       this.#handle(stored, { at, attempt }).then(
         (effect) => end({ ...effect, isHandled: true }),
-        (error) => end({ answer: NO_RESULT, state: failed(), failure: { error, attempt } }),
+        (error) => end(this.#failed(stored, error)),
       );
     });
+  }
+
+  /** Writes the result of run() and returns it. A change that does not fit into its shard becomes a failure. */
+  write(session: Session, stored: StoredActor | undefined, effect: Effect): Effect {
+    const { host, key } = this.#invocation;
+    try {
+      // Without an actor, the write deletes the alarm that a script or a host of an earlier release has left behind.
+      if (effect.state !== stored || !stored) session.write(key, effect.state, NEVER);
+      return effect;
+    } catch (error) {
+      if (host.definition.store || !hasAlarm(stored)) throw error;
+      if (!effect.failure) return this.write(session, stored, this.#failed(stored, error));
+      // Not even another digit of the count fits.
+      const state = moved(stored, stored.alarm.failures, this.#retryAt(effect.failure.attempt), 0);
+      session.write(key, state, NEVER);
+      return { ...effect, state };
+    }
+  }
+
+  /** Called before the result is committed. `effect` is undefined if the store has failed, or the shard has moved. */
+  end(effect: Effect | undefined): void {
+    const { host, key, run } = this.#invocation;
+    if (this.#running) host.suspects.leave(this.#running);
+    if (effect && !effect.failure) this.#alarms?.onAttempted(key, 'done');
+    else this.#alarms?.onAttempted(key, effect && !run.signal.aborted ? 'threw' : 'stalled');
   }
 
   /** Aborts the handler and discards its changes. The attempt does not count. */
@@ -68,6 +100,38 @@ export class AlarmAttempt {
     this.#isInterrupted = true;
     run.abort(reason);
     if (this.#stopWaiting) host.clock.after(ABORT_MS, this.#stopWaiting);
+  }
+
+  /**
+   * Stores the alarm as a crash should leave it. A handler that ends its process, or whose host loses the fencing token,
+   * cannot do so afterwards, and would run again at once on the next host.
+   */
+  async #storeAsCrashed(session: Session, stored: AlarmedActor, crashes: number): Promise<void> {
+    const { host, key } = this.#invocation;
+    const { suspects } = host;
+    const { failures } = stored.alarm;
+    // An alarm that is blamed for this crash is also blamed for those that led up to it.
+    const blamed = Math.max(failures, crashes) + 1;
+    const dueAt = this.#retryAt(blamed);
+    const commit = async (count: number): Promise<void> => {
+      session.write(key, moved(stored, count, dueAt, crashes + 1), NEVER);
+      await session.confirm();
+    };
+    // If that commit fails, so does the session, and with it this attempt.
+    this.#running = { crashes, unblame: () => commit(failures).catch(() => undefined) };
+    await commit(suspects.enter(this.#running) ? blamed : failures);
+    // Wait for at most one more round trip, because the other alarm's row may be locked.
+    if (suspects.unblaming) await Promise.race([suspects.unblaming, session.confirm()]);
+  }
+
+  #failed(stored: AlarmedActor, error: unknown): Effect {
+    const attempt = stored.alarm.failures + 1;
+    return { answer: NO_RESULT, state: moved(stored, attempt, this.#retryAt(attempt), 0), failure: { error, attempt } };
+  }
+
+  #retryAt(failures: number): number {
+    const { host } = this.#invocation;
+    return host.wallMs() + backoffMs(RETRY, failures, host.random() / 2);
   }
 
   /** Runs the handler inside the interceptors. */
@@ -87,4 +151,12 @@ export class AlarmAttempt {
     });
     return handling as Promise<Effect>;
   }
+}
+
+function hasAlarm(stored: StoredActor | undefined): stored is AlarmedActor {
+  return Boolean(stored?.alarm);
+}
+
+function moved(stored: AlarmedActor, failures: number, dueAt: number, crashes: number): StoredActor {
+  return { ...stored, alarm: withCrashes({ at: stored.alarm.at, failures, dueAt }, crashes) };
 }

@@ -5,6 +5,7 @@ import { ALARM } from '../wire.ts';
 import { AlarmMonitor } from './monitor.ts';
 import { type AlarmPort, HORIZON_MS, ShardAlarms } from './shard-alarms.ts';
 import { StartQueue } from './start-queue.ts';
+import type { Suspects } from './suspects.ts';
 
 /**
  * Interval between polls of all shards, ms. A poll finds the alarms that are due soon, and any that a fault has
@@ -15,8 +16,12 @@ export const ALARM_POLL_MS = 2000;
 export const POLL_ALARMS_MAX = 16_384;
 export const SHARD_ALARMS_MIN = 16;
 
-/** For each of these shards, the `limit` earliest alarms that are due by `until`. */
-export type AlarmSource = (shards: number[], until: number, limit: number) => NextAlarm[] | Promise<NextAlarm[]>;
+/** Where the alarms of a host are stored. */
+export interface AlarmSource {
+  /** For each of these shards, the `limit` earliest alarms that are due by `until`. */
+  nextAlarms(shards: number[], until: number, limit: number): NextAlarm[] | Promise<NextAlarm[]>;
+  isCongested(): boolean;
+}
 
 /** Finds and starts the alarms of all open shards of one host. */
 export class AlarmScheduler {
@@ -31,9 +36,16 @@ export class AlarmScheduler {
   #isPolling = false;
   #cancelTick: (() => void) | undefined;
 
-  constructor(host: HostPort, clock: ShardClock, source: AlarmSource, concurrency: number) {
+  constructor(
+    host: HostPort,
+    clock: ShardClock,
+    source: AlarmSource,
+    suspects: Suspects,
+    concurrency: number | undefined,
+  ) {
     const starts = new StartQueue(concurrency, {
       soon: host.soon,
+      isCongested: source.isCongested,
       after: (ms, run) => clock.after(ms, run),
       prefetch: (shard, key) => this.#shards.get(shard)?.prefetch?.(key),
       start: (key, done) => host.call(key, ALARM, done),
@@ -46,8 +58,8 @@ export class AlarmScheduler {
       clock,
       monitor: this.monitor,
       wallMs: () => host.wallMs(),
-      run: (shard, key) => starts.run(shard, key),
-      release: (key, hasFailed) => starts.release(key, hasFailed),
+      starts,
+      suspects,
       refill: (id) => this.#refill(id),
     };
   }
@@ -93,7 +105,7 @@ export class AlarmScheduler {
 
   async #poll(ids: number[]): Promise<void> {
     const limit = Math.max(SHARD_ALARMS_MIN, Math.floor(POLL_ALARMS_MAX / this.#shards.size));
-    const found = await this.#source(ids, this.#host.wallMs() + HORIZON_MS, limit);
+    const found = await this.#source.nextAlarms(ids, this.#host.wallMs() + HORIZON_MS, limit);
     const byShard = new Map(ids.map((id): [number, NextAlarm[]] => [id, []]));
     for (const alarm of found.sort((a, b) => a.dueAt - b.dueAt)) byShard.get(alarm.shard)?.push(alarm);
     for (const [id, alarms] of byShard) this.#shards.get(id)?.onPoll(alarms, limit);

@@ -2,6 +2,8 @@ import type { ShardClock } from '../../index.ts';
 import type { Effect } from '../invoke.ts';
 import type { NextAlarm } from '../store.ts';
 import type { AlarmMonitor } from './monitor.ts';
+import type { Ending, StartQueue } from './start-queue.ts';
+import type { Suspects } from './suspects.ts';
 
 /**
  * A host keeps an alarm in memory once it is due within this time, ms. It is longer than two poll intervals, so one
@@ -13,11 +15,9 @@ export const HORIZON_MS = 5000;
 export interface AlarmPort {
   readonly clock: ShardClock;
   readonly monitor: AlarmMonitor;
+  readonly starts: StartQueue;
+  readonly suspects: Suspects;
   wallMs(): number;
-  /** Runs the alarm of the actor `key`. Resolves when the run has ended or was refused. */
-  run(shard: number, key: string): Promise<void>;
-  /** Lets the next alarm start, because the handler of this one has ended. */
-  release(key: string, hasFailed: boolean): void;
   /** Schedules an extra poll of the store for this shard's next alarms. */
   refill(shard: number): void;
 }
@@ -36,6 +36,8 @@ export class ShardAlarms {
   readonly #timers = new Map<string, { readonly dueAt: number; readonly cancel: () => void }>();
   /** When each running alarm was due. */
   readonly #running = new Map<string, number>();
+  /** The keys whose alarms are queued as suspects, and whether it is their turn. */
+  readonly #turns = new Map<string, boolean>();
   /** The alarms of the latest poll that have not run or changed since, the earliest first. */
   #polled = new Map<string, number>();
   /**
@@ -66,7 +68,11 @@ export class ShardAlarms {
     this.#refillAt = alarms.length >= limit ? limit / 2 : -1;
     this.#polled = new Map(alarms.map(({ key, dueAt }) => [key, dueAt]));
     for (const { key, dueAt } of alarms)
-      if (!this.#running.has(key) && dueAt < (this.#timers.get(key)?.dueAt ?? Number.POSITIVE_INFINITY))
+      if (
+        !this.#running.has(key) &&
+        !this.#turns.has(key) &&
+        dueAt < (this.#timers.get(key)?.dueAt ?? Number.POSITIVE_INFINITY)
+      )
         this.plan(key, dueAt);
   }
 
@@ -83,13 +89,26 @@ export class ShardAlarms {
     this.#timers.set(key, { dueAt, cancel: clock.after(Math.max(1, dueAt - wallMs()), fire) });
   }
 
+  hasTurn(key: string): boolean {
+    return this.#turns.get(key) === true;
+  }
+
+  /** Called when a handler begins. */
+  onHandling(key: string): void {
+    this.#port.starts.onHandling(key);
+  }
+
   /** Called when an attempt has ended, before its result is committed. */
-  onAttempted(key: string, hasFailed: boolean): void {
-    this.#port.release(key, hasFailed);
+  onAttempted(key: string, ending: Ending): void {
+    this.#port.starts.release(key, ending);
   }
 
   /** Called when the result of an attempt has committed. */
-  onRun(key: string, { state, failure, isHandled }: Effect): void {
+  onRun(key: string, { state, failure, isHandled, isSuspect }: Effect): void {
+    if (isSuspect) {
+      this.#awaitTurn(key);
+      return;
+    }
     const port = this.#port;
     if (failure && state?.alarm) port.monitor.onFailure(key, state.alarm.dueAt, failure);
     else if (isHandled) port.monitor.onSuccess();
@@ -107,10 +126,20 @@ export class ShardAlarms {
     this.#timers.clear();
   }
 
+  #awaitTurn(key: string): void {
+    if (this.#turns.has(key)) return;
+    this.#turns.set(key, false);
+    this.#port.suspects.enqueue(async () => {
+      this.#turns.set(key, true);
+      if (!this.#isClosed) await this.#port.starts.run(this.#id, key);
+      this.#turns.delete(key);
+    });
+  }
+
   async #run(key: string, dueAt: number): Promise<void> {
     this.#timers.delete(key);
     this.#running.set(key, dueAt);
-    await this.#port.run(this.#id, key);
+    await this.#port.starts.run(this.#id, key);
     if (this.#running.get(key) === dueAt) this.#running.delete(key);
   }
 }

@@ -2,6 +2,11 @@ import { BoundedMap } from '../../util/bounded-map.ts';
 import { Fifo } from '../../util/fifo.ts';
 import { LOADS_MAX } from '../load-queue.ts';
 
+/** The number of places without `alarmConcurrency`, and the most handlers that then run at once. */
+const PLACES = 128;
+export const HANDLERS_MAX = 16_384;
+/** Each handler that runs without congesting the store adds this fraction of a place, so a burst starts ever faster. */
+const GROWTH = 1 / 4;
 /** Maximum number of due alarms that wait for their start. A later poll finds the others again. */
 const WAITING_MAX = 65_536;
 /** Maximum number of alarms started per turn of the event loop, so that a burst does not delay calls or the lease. */
@@ -11,7 +16,11 @@ const STARTS_PER_SHARD = 64;
 /** While over half of the places are taken, the next starts wait this long for more, so that they share their statements, ms. */
 const GATHER_MS = 20;
 
+/** How an attempt has ended. 'stalled': the handler has timed out, or the store has failed. */
+export type Ending = 'done' | 'threw' | 'stalled';
+
 interface StartPort {
+  isCongested(): boolean;
   after(ms: number, run: () => void): () => void;
   soon(run: () => void): void;
   /** The alarm of this key is among the next to start. */
@@ -69,19 +78,27 @@ class Lane {
 /**
  * Limits how many alarms of a host run at once, because their handlers share the database and the process with calls.
  * Retries get at most half of the places, so handlers that keep hanging cannot starve the others.
+ *
+ * Without `alarmConcurrency`, a handler that has begun takes a place only while the store is congested. An attempt needs
+ * a commit before its handler begins, so the store's speed paces the starts. Only retries after a stall are then limited
+ * to half of the places, since too many handlers at once may have caused it.
  */
 export class StartQueue {
-  readonly #max: number;
+  readonly #places: number;
+  readonly #isAdaptive: boolean;
   readonly #port: StartPort;
   readonly #first = new Lane();
   readonly #retries = new Lane();
-  /** The keys whose last attempt on this host has failed. */
+  /** The running keys whose handlers have begun. It stays empty with `alarmConcurrency`. */
+  readonly #handling = new Set<string>();
+  /** The keys whose next attempt belongs in #retries. */
   readonly #failed = new BoundedMap<string, true>(WAITING_MAX);
   #isPlanned = false;
   #cancelGathering: (() => void) | undefined;
 
-  constructor(max: number, port: StartPort) {
-    this.#max = max;
+  constructor(concurrency: number | undefined, port: StartPort) {
+    this.#places = concurrency ?? PLACES;
+    this.#isAdaptive = concurrency === undefined;
     this.#port = port;
   }
 
@@ -96,26 +113,42 @@ export class StartQueue {
     });
   }
 
+  onHandling(key: string): void {
+    if (!this.#isAdaptive) return;
+    this.#handling.add(key);
+    this.#plan();
+  }
+
   /** Frees the place of a handler that has ended. Its commit needs none. */
-  release(key: string, hasFailed: boolean): void {
-    if (hasFailed) this.#failed.set(key, true);
+  release(key: string, ending: Ending): void {
+    if (ending === 'stalled' || (ending === 'threw' && !this.#isAdaptive)) this.#failed.set(key, true);
     else this.#failed.delete(key);
+    this.#handling.delete(key);
     this.#first.running.delete(key);
     this.#retries.running.delete(key);
     this.#plan();
   }
 
+  /** The number of alarms that may start now. */
+  get #free(): number {
+    const running = this.#first.running.size + this.#retries.running.size;
+    if (this.#handling.size === 0 || this.#port.isCongested()) return this.#places - running;
+    return Math.min(HANDLERS_MAX, this.#places + Math.floor((1 + GROWTH) * this.#handling.size)) - running;
+  }
+
   #nextLane(): Lane | undefined {
     const [first, retries] = [this.#first, this.#retries];
-    if (first.running.size + retries.running.size >= this.#max) return undefined;
-    if (retries.waiting.size > 0 && 2 * retries.running.size < this.#max) return retries;
+    if (retries.waiting.size > 0 && 2 * retries.running.size < this.#places) return retries;
     return first.waiting.size > 0 ? first : undefined;
   }
 
   #plan(): void {
     if (this.#isPlanned || !this.#nextLane()) return;
-    if (2 * (this.#first.running.size + this.#retries.running.size) <= this.#max) this.#startSoon();
-    else this.#cancelGathering ??= this.#port.after(GATHER_MS, () => this.#startSoon());
+    const free = this.#free;
+    if (2 * free >= this.#places) this.#startSoon();
+    // No event tells when congestion ends, so the timer also checks for that.
+    else if (free > 0 || this.#handling.size > 0)
+      this.#cancelGathering ??= this.#port.after(GATHER_MS, () => this.#startSoon());
   }
 
   #startSoon(): void {
@@ -123,9 +156,9 @@ export class StartQueue {
     this.#cancelGathering = undefined;
     this.#isPlanned = true;
     this.#port.soon(() => {
-      for (let left = STARTS_PER_TURN, lane = this.#nextLane(); lane && left > 0; left--, lane = this.#nextLane())
-        this.#start(lane);
-      this.#first.lookAhead(Math.min(this.#max, LOADS_MAX), this.#port);
+      let left = Math.min(STARTS_PER_TURN, this.#free);
+      for (let lane = this.#nextLane(); lane && left > 0; left--, lane = this.#nextLane()) this.#start(lane);
+      this.#first.lookAhead(Math.min(this.#places, LOADS_MAX), this.#port);
       this.#isPlanned = false;
       this.#plan();
     });
