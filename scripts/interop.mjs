@@ -10,12 +10,13 @@ import { newestChange } from './newest.mjs';
 const root = fileURLToPath(new URL('..', import.meta.url));
 process.chdir(root);
 const OUT = join(root, 'out', 'interop');
-/** The commit that settled the wire, the releases without links and without actors, and the last two releases. */
+/** The commit that settled the wire, the last releases without links, actors, alarms and publish(), and the latest. */
 const SETTLED = 'eecc2c65a3';
 const EARLIER = '2382bf0';
 const PREVIOUS = '8f92703';
 const RELEASED = '628c7aa1';
-const LATEST = 'a49107c7';
+const UNROUTED = 'a49107c7';
+const LATEST = '98bc2e88';
 /** The exit code of scripts/release/build.ts when the history lacks the commit. */
 const EXIT_NO_COMMIT = 3;
 /** From conda-forge. docs/consul.md names these versions. */
@@ -47,6 +48,7 @@ const SUITES = {
       EARLIER: buildVersion(EARLIER),
       PREVIOUS: buildVersion(PREVIOUS),
       RELEASED: buildVersion(RELEASED),
+      UNROUTED: buildVersion(UNROUTED),
       LATEST: buildVersion(LATEST),
     }),
   },
@@ -99,13 +101,18 @@ const SUITES = {
       return { SOCKADDR: buildGo('sockaddr') };
     },
   },
-  postgres: { prepare: preparePostgres },
+  postgres: { prepare: () => ({ ...preparePostgres(), PGBOUNCER: unpackServer('pgbouncer') }) },
   'actors-upgrade': {
-    prepare: () => ({ ...preparePostgres(), FIRST_ACTORS: buildVersion('d7fbcc63'), RELEASED: buildVersion(RELEASED) }),
+    prepare: () => ({
+      ...preparePostgres(),
+      FIRST_ACTORS: buildVersion('d7fbcc63'),
+      RELEASED: buildVersion(RELEASED),
+      LATEST: buildVersion(LATEST),
+    }),
   },
   ecosystem: {
     wrapper: isolation,
-    prepare: () => ({ HASHICORP: installFromConda('hashicorp', ECOSYSTEM), HAPROXY: unpackHaproxy() }),
+    prepare: () => ({ HASHICORP: installFromConda('hashicorp', ECOSYSTEM), HAPROXY: unpackServer('haproxy') }),
   },
   adapters: {
     prepare: () => ({
@@ -340,9 +347,10 @@ function findPrometheus() {
   return join(unpackDebian('prometheus', 'usr/bin/promtool'), 'usr', 'bin');
 }
 
-function unpackHaproxy() {
-  const missing = "$(apt-get install -s --no-install-recommends haproxy | sed -n 's/^Inst \\(lib[^ ]*\\).*/\\1/p')";
-  return unpackDebian('haproxy', 'usr/sbin/haproxy', missing);
+/** Unpacks a server with the libraries that this machine lacks. */
+function unpackServer(name) {
+  const missing = `$(apt-get install -s --no-install-recommends ${name} | sed -n 's/^Inst \\(lib[^ ]*\\).*/\\1/p')`;
+  return unpackDebian(name, `usr/sbin/${name}`, missing);
 }
 
 /** Installs packages, each `name=version`, and returns the folder of their programs. */

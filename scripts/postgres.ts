@@ -1,7 +1,7 @@
 // A PostgreSQL server of Debian's on loopback or in a network namespace, with its data in a temporary folder.
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { appendFileSync, chownSync, mkdtempSync, readdirSync, rmSync } from 'node:fs';
+import { appendFileSync, chownSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { freePort } from './programs.mjs';
@@ -32,14 +32,20 @@ export function postgresProgram(name: string): string {
   return join(VERSIONS, String(Math.max(...readdirSync(VERSIONS).map(Number))), 'bin', name);
 }
 
-/** With `primaryUrl`, the server is a standby of that one. */
-export async function startPostgres(host?: PostgresHost, primaryUrl?: string): Promise<PostgresServer> {
+/** A temporary folder for a server, and the options with which to spawn it there. */
+function makeHome() {
   const folder = mkdtempSync(join(tmpdir(), 'hearsay-postgres-'));
   // The server refuses to run as root.
   const idOf = (flag: string): number => Number(execFileSync('id', [flag, 'postgres']));
   const user = process.getuid?.() === 0 ? { uid: idOf('-u'), gid: idOf('-g') } : undefined;
   if (user) chownSync(folder, user.uid, user.gid);
   const options = { ...user, cwd: folder, env: { LC_ALL: 'C' } };
+  return { folder, user, options };
+}
+
+/** With `primaryUrl`, the server is a standby of that one. */
+export async function startPostgres(host?: PostgresHost, primaryUrl?: string): Promise<PostgresServer> {
+  const { folder, user, options } = makeHome();
   const [ip, port] = [host?.ip ?? '127.0.0.1', await freePort()];
   const args = ['-D', 'data', '-h', ip, '-p', `${port}`, '-k', ''];
   const asUser = user
@@ -63,7 +69,7 @@ export async function startPostgres(host?: PostgresHost, primaryUrl?: string): P
     url: `postgres://test@${ip}:${port}/postgres`,
     async start() {
       child = await launch('postgres', ...args);
-      await untilReady(child);
+      await untilReady(child, /ready to accept (read.only )?connections/);
     },
     addStandby: (other) => startPostgres(other, server.url),
     sql: async (text) => outputOf(await launch('psql', '-XqAt', '-c', text, server.url)),
@@ -79,13 +85,45 @@ export async function startPostgres(host?: PostgresHost, primaryUrl?: string): P
   return server;
 }
 
-function untilReady(server: ChildProcess): Promise<void> {
+/** Starts PgBouncer in front of a server. `unpacked` holds Debian's package, and `settings` are lines of its ini file. */
+export async function startPgBouncer(
+  unpacked: string,
+  target: string,
+  settings: readonly string[],
+): Promise<Pick<PostgresServer, 'url' | 'remove'>> {
+  const { folder, user } = makeHome();
+  const port = await freePort();
+  const lines = [
+    ...['[databases]', `* = host=127.0.0.1 port=${new URL(target).port} user=test`, '[pgbouncer]'],
+    ...['listen_addr = 127.0.0.1', `listen_port = ${port}`, 'unix_socket_dir =', 'auth_type = any', ...settings],
+  ];
+  writeFileSync(join(folder, 'pgbouncer.ini'), `${lines.join('\n')}\n`);
+  const libraries = readdirSync(join(unpacked, 'usr'), { recursive: true, encoding: 'utf8' })
+    .filter((path) => path.endsWith('-linux-gnu'))
+    .map((path) => join(unpacked, 'usr', path));
+  // It changes its user itself, since that user may have no access to `unpacked`.
+  const child = spawn(join(unpacked, 'usr/sbin/pgbouncer'), [...(user ? ['-u', 'postgres'] : []), 'pgbouncer.ini'], {
+    cwd: folder,
+    env: { LD_LIBRARY_PATH: libraries.join(':') },
+  });
+  process.once('exit', () => child.kill('SIGKILL'));
+  await untilReady(child, /process up/);
+  return {
+    url: `postgres://test@127.0.0.1:${port}/postgres`,
+    async remove() {
+      if (child.kill('SIGKILL')) await once(child, 'exit');
+      rmSync(folder, { recursive: true, force: true });
+    },
+  };
+}
+
+function untilReady(server: ChildProcess, ready: RegExp): Promise<void> {
   return new Promise((resolve, reject) => {
     let log = '';
-    server.once('exit', () => reject(new Error(`PostgreSQL has ended: ${log}`)));
+    server.once('exit', () => reject(new Error(`${server.spawnfile} has ended: ${log}`)));
     server.stderr?.on('data', (text) => {
       log = log.slice(-2000) + text;
-      if (/ready to accept (read.only )?connections/.test(log)) resolve();
+      if (ready.test(log)) resolve();
     });
   });
 }

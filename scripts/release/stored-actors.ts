@@ -142,3 +142,10 @@ export function readTables(root: string, file: string, packages: string, hasAlar
     return read(notes());
   });
 }
+
+/** As readTables(), for the database of a pool. */
+export function readDatabase(root: string, pool: Actors.PostgresPool, hasAlarms: boolean): Promise<unknown[]> {
+  return withMember(root, (cluster, api) =>
+    read(notesOf(api, cluster, { count: 4, store: api.postgresStore(pool) }, hasAlarms)),
+  );
+}

@@ -5,6 +5,7 @@ import { Cluster } from 'hearsay';
 import * as current from 'hearsay/actors';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { startPostgres } from '../../scripts/postgres.ts';
+import { patient } from '../actors/store-contract.ts';
 import { importRelease } from './harness.ts';
 
 const { Pool } = createRequire(`${process.env['INTEROP_POSTGRES']}/`)('pg');
@@ -48,12 +49,13 @@ test.each(['with', 'without'])(
       expect(new Set(results)).toEqual(new Set([++count]));
     };
     const next = { Cluster, ...current };
+    const latest = await actorsOf('INTEROP_LATEST');
     const hosts = [await start(released), await start(released)];
     await increment();
     await expect(start(next, kind !== 'with')).rejects.toMatchObject({ code: 'ERR_CONFIG_INVALID' });
     let isRolling = true;
     const roll = async () => {
-      for (const release of [next, next, released, released]) {
+      for (const release of [next, latest, next, released, released]) {
         hosts.push(await start(release));
         await hosts.shift().leave({ rejectOnLoss: true });
       }
@@ -97,8 +99,10 @@ test.each(['with', 'without'])(
     };
     const next = { Cluster, ...current };
     // Its handler fails, so the alarms stay due until the last host runs them.
-    const first = await deploy(next, { methods, alarm: () => Promise.reject(new Error('not yet')) });
+    const failing = { methods, alarm: () => Promise.reject(new Error('not yet')) };
+    const first = await deploy(next, failing);
     await first('set');
+    await (await deploy(await actorsOf('INTEROP_LATEST'), failing))('read');
     for (const variable of ['INTEROP_FIRST_ACTORS', 'INTEROP_RELEASED'])
       await (await deploy(await actorsOf(variable)))('add');
     const last = await deploy(next, { methods, alarm: (state) => (state.n += 10) });
@@ -125,4 +129,25 @@ test('a rollback to 0.3.0 without a store says that idleMs deletes the alarms', 
     expect.objectContaining({ code: 'HEARSAY_OLD_MEMBER', member: 'theirs' }),
     expect.stringContaining('deletes them after idleMs'),
   );
+});
+
+// Guarantee release-2
+test('a store of 0.5.0 keeps working when its foreign key is removed, and does not add it again', {
+  timeout: 300_000,
+}, async () => {
+  const server = await startPostgres();
+  const pool = new Pool({ connectionString: server.url }).on('error', () => {});
+  onTestFinished(() => server.remove());
+  const latest = await actorsOf('INTEROP_LATEST');
+  const [old, ours, restarted] = [latest, current, latest].map((release) => patient(release.postgresStore(pool)));
+  const foreignKeys = [];
+  let actor: object | undefined;
+  for (const store of [old, ours, old, restarted, ours]) {
+    const token = await store.acquire('a', 0, 1);
+    expect(await store.loadActor('a', 'k')).toEqual(actor);
+    actor = { version: 1, json: `[${token}]`, alarm: { at: 1, failures: token, dueAt: 3 } };
+    await store.commitActors('a', 0, token, new Map([['k', actor]]));
+    foreignKeys.push((await pool.query(`SELECT FROM pg_constraint WHERE contype = 'f'`)).rowCount);
+  }
+  expect(foreignKeys).toEqual([1, 0, 0, 0, 0]);
 });

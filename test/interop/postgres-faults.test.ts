@@ -9,6 +9,7 @@ import { type PostgresServer, startPostgres } from '../../scripts/postgres.ts';
 import { startProxy } from '../../scripts/postgres-proxy.ts';
 import { patient, storeContract } from '../actors/store-contract.ts';
 import { readText } from '../helpers/files.ts';
+import { FOREIGN_KEY } from './postgres-server.ts';
 
 const require = createRequire(`${process.env['INTEROP_POSTGRES']}/`);
 const { Pool } = require('pg');
@@ -42,11 +43,12 @@ beforeAll(async () => {
   server = await startPostgres();
   admin = poolOf();
   await admin.query(`CREATE DATABASE latin ENCODING 'LATIN1' TEMPLATE template0`);
-  for (const name of ['serial', 'texts', 'granted', 'analysed', 'earlier', 'ungranted', 'untied', 'small'])
+  for (const name of ['serial', 'texts', 'granted', 'analysed', 'earlier', 'ungranted', 'tied', 'late', 'small'])
     await admin.query(`CREATE DATABASE ${name}`);
   await admin.query('ALTER DATABASE serial SET default_transaction_isolation = serializable');
   await admin.query('CREATE ROLE app LOGIN');
   await poolOf('granted').query(DOCUMENTED_TABLES);
+  await poolOf('tied').query(DOCUMENTED_TABLES + FOREIGN_KEY);
 });
 
 afterAll(async () => {
@@ -59,6 +61,7 @@ describe.each([
   ['SERIALIZABLE', () => poolOf('serial')],
   ['parsers that return text', () => poolOf('texts', { types: { getTypeParser: () => String } })],
   ['the documented tables, a role without CREATE and one connection', () => poolOf('granted', { user: 'app', max: 1 })],
+  ['the foreign key of 0.5.0 and a role that cannot remove it', () => poolOf('tied', { user: 'app' })],
   ['PGlite', () => new (require('@electric-sql/pglite').PGlite)()],
 ])('%s', { timeout: 120_000 }, (_, open) => {
   let pool: InstanceType<typeof Pool>;
@@ -146,14 +149,18 @@ test('a commit reads no other rows of a set that the statistics do not know', { 
   expect([plans.length, Math.max(...rows.map(([, count]) => Number(count)))]).toEqual([6, 3]);
 });
 
-test('a burst of alarms does not scan the states, although they were few at first', { timeout: 120_000 }, async () => {
-  const pool = poolOf('small', { max: 1, idleTimeoutMillis: 0 });
+test('the foreign key of 0.5.0 does not scan the states, although they were few at first', {
+  timeout: 120_000,
+}, async () => {
+  const owner = poolOf('small');
+  await owner.query(DOCUMENTED_TABLES + FOREIGN_KEY);
+  const pool = poolOf('small', { user: 'app', max: 1, idleTimeoutMillis: 0 });
   const store = patient(postgresStore(pool));
   const actor = { version: 1, json: '[]', alarm: { at: 1, failures: 0, dueAt: 1 } };
   const token = await store.acquire('a', 0, 1);
   const fill = (count) => store.commitActors('a', 0, token, new Map(range(count).map((i) => [`k${i}`, actor])));
   await fill(1);
-  await pool.query('ANALYZE');
+  await owner.query('ANALYZE');
   await fill(20);
   await pool.query('BEGIN');
   await fill(1000);
@@ -216,19 +223,24 @@ test('a host whose role lacks DELETE on the alarms is not ready, and names the g
   expect(await set.get('k', { timeoutMs: LONG_MS }).add()).toBe(1);
 });
 
-// Guarantee release-2
-test('the alarms of 0.4.0 open whole, and their owner ties them to their actors', { timeout: 120_000 }, async () => {
-  const owner = poolOf('untied');
-  await owner.query(DOCUMENTED_TABLES.replace(/ALTER TABLE[^;]*;/, ''));
-  const app = patient(postgresStore(poolOf('untied', { user: 'app' })));
+test('a host without alarms deletes an alarm whose table was created after its start', {
+  timeout: 120_000,
+}, async () => {
+  const [plain, timed] = range(2).map(() => patient(postgresStore(poolOf('late'))));
+  const remove = async () => plain.commit('a', 0, await plain.acquire('a', 0, 1), new Map([['k', undefined]]));
   const actor = { version: 1, json: '[]', alarm: { at: 1, failures: 2, dueAt: 3 } };
-  const token = await app.acquire('a', 0, 1);
-  const remove = (key) => app.commit('a', 0, token, new Map([[key, undefined]]));
-  await app.commitActors('a', 0, token, new Map(['kept', 'orphan', 'later'].map((key) => [key, actor])));
-  await remove('orphan');
-  expect(await patient(postgresStore(owner)).loadActor('a', 'kept')).toEqual(actor);
-  await remove('later');
-  expect((await app.nextAlarms('a', [0], 9, 9)).map(({ key }) => key).sort()).toEqual(['kept', 'orphan']);
+  await remove();
+  await timed.commitActors(
+    'a',
+    0,
+    await timed.acquire('a', 0, 1),
+    new Map([
+      ['kept', actor],
+      ['k', actor],
+    ]),
+  );
+  await remove();
+  expect(await timed.nextAlarms('a', [0], 9, 9)).toEqual([{ key: 'kept', shard: 0, dueAt: 3 }]);
 });
 
 describe('standbys', { timeout: 120_000 }, () => {
@@ -248,24 +260,6 @@ describe('standbys', { timeout: 120_000 }, () => {
     if (operation === 'load') expect(await store.load(operation, 'k')).toMatchObject({ json: '["new"]' });
     else expect(await store.commit(operation, 0, token, change('k'))).toBe(true);
   });
-
-  // Guarantee actor-11
-  test('commits that wait for one take half of the pool, also after they were given up', async () => {
-    const store = postgresStore(poolOf('postgres', { application_name: 'stalled' }));
-    const commit = (shard, ms) => store.commit('stalled', shard, 1, change(`k${shard}`), ms).catch(() => false);
-    const waitFor = async (names) => {
-      await admin.query(`ALTER SYSTEM SET synchronous_standby_names = '${names}'`);
-      await admin.query('SELECT pg_reload_conf()');
-    };
-    const waiting = `SELECT FROM pg_stat_activity WHERE application_name = 'stalled' AND wait_event = 'SyncRep'`;
-    await Promise.all(range(12).map((shard) => store.acquire('stalled', shard, 12, LONG_MS)));
-    await waitFor('away');
-    onTestFinished(() => waitFor(''));
-    for (let i = 0; i < 12 || (await admin.query(waiting)).rowCount < 4; i++) await commit(i % 12, 300);
-    expect((await admin.query(waiting)).rowCount).toBe(4);
-    await waitFor('');
-    expect(await commit(0, LONG_MS)).toBe(true);
-  });
 });
 
 test('a locked table leaves no growing number of blocked server processes', { timeout: 120_000 }, async () => {
@@ -283,7 +277,7 @@ test('a locked table leaves no growing number of blocked server processes', { ti
 
 describe('dead connections', { timeout: 120_000 }, () => {
   /** A pool behind a proxy. After kill() its connections are silent, or reset when they are used. */
-  async function proxied() {
+  async function proxied(max = 10) {
     const links = new Set();
 
     const proxy = createServer((client) => {
@@ -299,8 +293,8 @@ describe('dead connections', { timeout: 120_000 }, () => {
     }).listen(0, '127.0.0.1');
     await once(proxy, 'listening');
     onTestFinished(() => void proxy.close());
-    const pool = poolOf('postgres', { port: proxy.address().port, idleTimeoutMillis: 0 });
-    await Promise.all(range(10).map(() => pool.query('SELECT 1')));
+    const pool = poolOf('postgres', { port: proxy.address().port, idleTimeoutMillis: 0, max });
+    await Promise.all(range(max).map(() => pool.query('SELECT 1')));
     const kill = (death) => {
       for (const link of links) link.death = death;
     };
@@ -322,6 +316,12 @@ describe('dead connections', { timeout: 120_000 }, () => {
     expect(await add(0)).toBe(1);
     kill('reset');
     expect([await add(0), await add(0)]).toEqual([2, 3]);
+  });
+
+  test('that are reset fail no load, however many the pool has', async () => {
+    const { pool, kill } = await proxied(36);
+    kill('reset');
+    expect(await postgresStore(pool).load('reset', 'none', LONG_MS)).toBeUndefined();
   });
 
   test('a commit that finds no server is known not to be applied', async () => {

@@ -30,13 +30,13 @@ it('members of release 2382bf0 see nothing of topics, and go on receiving plain 
   await expect.poll(() => [seenByOld, seenByLast], POLL).toEqual([['plain'], [10, 5000, 100_000]]);
 });
 
-it('the last release gets what is published, and 2382bf0 is left alone', async () => {
+it('a release without publish() gets what is published, and 2382bf0 is left alone', async () => {
   const options = { bind: '127.0.0.1:0', profile: 'lan' } as const;
   await using first = await Cluster.start({ ...options, name: 'first' });
   const start = async (release: string, name: string): Promise<Cluster> =>
     (await importRelease(release)).Cluster.start({ ...options, name, seeds: [first.self.address] });
   await using oldest = await start('INTEROP_EARLIER', 'oldest');
-  await using old = await start('INTEROP_LATEST', 'old');
+  await using old = await start('INTEROP_UNROUTED', 'old');
   await expect.poll(() => first.members().length, POLL).toBe(3);
   const heard: string[] = [];
   oldest.on('message', () => heard.push('at the oldest'));

@@ -1,12 +1,13 @@
 import { Backoff, backoffMs } from '../../util/backoff.ts';
 import { errorMessage } from '../../util/error-message.ts';
 import { SEND_WITHIN, unchanged } from '../store.ts';
-import { AbandonedConnections } from './abandoned.ts';
+import { AbandonedStatements, newTag } from './abandoned.ts';
 import {
   CHECK_TABLES,
   type Connection,
   connect,
   connectionsMax,
+  isLending,
   isReadOnly,
   isUnsent,
   Overdue,
@@ -14,6 +15,7 @@ import {
   rollbackCode,
   until,
 } from './pool.ts';
+import { ResponseTime } from './response-time.ts';
 
 /** Limits of one batched statement: the number of operations, and the total characters of the actor states in it. */
 export const BATCH_OPERATIONS_MAX = 256;
@@ -29,13 +31,13 @@ const LANES = 2;
 const QUICK_TRIES = 3;
 /** The pause before each retry after the first QUICK_TRIES. */
 const PAUSE = { firstMs: TICK_MS, maxMs: 400 };
-/** The pause of all statements after a connection was useless. It starts low, as a pool may hold many such. */
+/** The pause of all statements after a new connection was useless. Useless idle ones are closed without a pause. */
 const RECONNECT = { firstMs: 1, maxMs: 200 };
 /**
- * Maximum number of tries on connections that turn out to be dead. Each failed try removes one dead connection from the
- * pool.
+ * One retry at a time waits this many times longer for its locks. It so gets its turn at a row that is always in demand,
+ * such as a total that a trigger updates, while locked rows hold up only one connection.
  */
-const CONNECTION_TRIES = 32;
+const PATIENT_FACTOR = 32;
 const LOCK_NOT_AVAILABLE = '55P03';
 /** The SQLSTATE codes of a serialization failure and a deadlock. */
 const CONFLICTS: readonly unknown[] = ['40001', '40P01'];
@@ -52,12 +54,19 @@ export interface Statement<Item> {
   readonly isIdempotent: boolean;
   /** True when it writes nothing, and so never waits for a synchronous standby. */
   readonly isRead?: boolean;
-  /**
-   * Returns the statement's parameters. `patienceMs` is how long the statement may wait for a lock and still leave its
-   * operations time for another try.
-   */
-  values(name: string, items: readonly Item[], patienceMs: number): unknown[];
+  /** Returns the statement's parameters. */
+  values(name: string, items: readonly Item[], execution: Execution): unknown[];
   characters?(item: Item): number;
+}
+
+/** The parameters that differ between the executions of a statement. */
+export interface Execution {
+  /** See newTag(). */
+  readonly tag: number;
+  /** The usual lock timeout. It is short so that one locked row does not hold up a batch or a connection. */
+  readonly lockMs: number;
+  /** In a first try, the longest lock timeout that leaves time for another. Otherwise `lockMs`. */
+  readonly patienceMs: number;
 }
 
 /**
@@ -67,6 +76,7 @@ export interface Statement<Item> {
 export interface Due {
   readonly sendMs: number;
   readonly endMs: number;
+  readonly timeoutMs: number;
 }
 
 interface Operation {
@@ -90,7 +100,7 @@ interface Batch {
 
 export function dueIn(timeoutMs: number): Due {
   const nowMs = performance.now();
-  return { sendMs: nowMs + SEND_WITHIN * timeoutMs, endMs: nowMs + timeoutMs };
+  return { sendMs: nowMs + SEND_WITHIN * timeoutMs, endMs: nowMs + timeoutMs, timeoutMs };
 }
 
 /**
@@ -106,17 +116,20 @@ export class Batcher {
   #open: Batch[] = [];
   /** The batches that hold a connection, and since when. */
   readonly #running = new Map<Batch, number>();
-  readonly #abandoned: AbandonedConnections;
+  readonly #abandoned: AbandonedStatements;
+  readonly #responseTime = new ResponseTime();
   readonly #reconnect = new Backoff(RECONNECT, Math.random);
   #pausedUntilMs = 0;
-  /** True after a statement has run into its deadline, perhaps because of a locked table. */
+  /** The running batch that waits longer for its locks (see PATIENT_FACTOR). */
+  #patient: Batch | undefined;
+  /** True after a statement has hung, perhaps because of a locked table. */
   #hasHung = false;
   #isPlanned = false;
   #tick: ReturnType<typeof setTimeout> | undefined;
 
   private constructor(pool: PostgresPool) {
     this.#pool = pool;
-    this.#abandoned = new AbandonedConnections(pool);
+    this.#abandoned = new AbandonedStatements(pool, this.#responseTime);
   }
 
   static of(pool: PostgresPool): Batcher {
@@ -156,7 +169,9 @@ export class Batcher {
 
   #dispatch(): void {
     const nowMs = performance.now();
-    if (this.#free > 0 || this.#running.size === 0) void this.#abandoned.check();
+    const [oldest] = this.#unsent;
+    const timeoutMs = oldest?.operations[0]?.due.timeoutMs;
+    if (timeoutMs && (this.#free > 0 || this.#running.size === 0)) void this.#abandoned.check(SEND_WITHIN * timeoutMs);
     for (const batch of this.#unsent) {
       if (!this.#expire(batch, nowMs) || batch.isConnecting || batch.notBeforeMs > nowMs) continue;
       if (this.#hasRoom(batch, nowMs)) void this.#send(batch);
@@ -173,11 +188,15 @@ export class Batcher {
     return connectionsMax(this.#pool) - this.#running.size - this.#abandoned.size;
   }
 
+  /** All writes may hang at once. They leave one connection, on which we can ask whether they have ended. */
+  get #writesMax(): number {
+    return Math.max(1, connectionsMax(this.#pool) - 1);
+  }
+
   #hasRoom(batch: Batch, nowMs: number): boolean {
     if (this.#free <= 0 || nowMs < this.#pausedUntilMs) return false;
-    // All writes may hang at once. They leave one connection, on which we can ask whether they have ended.
     const writes = [...this.#running.keys()].filter(({ statement }) => !statement.isRead).length + this.#abandoned.size;
-    if (!batch.statement.isRead && writes >= Math.max(1, connectionsMax(this.#pool) - 1)) return false;
+    if (!batch.statement.isRead && writes >= this.#writesMax) return false;
     const quick = [...this.#running].filter(
       ([{ statement }, ms]) => statement === batch.statement && nowMs - ms < TICK_MS,
     );
@@ -212,8 +231,9 @@ export class Batcher {
     const isUsable = connection ? await this.#query(batch, connection, endMs) : false;
     connection?.release(!isUsable);
     if (isUsable) this.#reconnect.reset();
-    else this.#pausedUntilMs = performance.now() + this.#reconnect.next();
+    else if (!connection?.wasIdle) this.#pausedUntilMs = performance.now() + this.#reconnect.next();
     this.#running.delete(batch);
+    if (this.#patient === batch) this.#patient = undefined;
     if (this.#unsent.size > 0) this.#plan();
   }
 
@@ -221,23 +241,37 @@ export class Batcher {
   async #query(batch: Batch, connection: Connection, endMs: number): Promise<boolean> {
     if (!this.#expire(batch, performance.now())) return true;
     const { statement, name, operations } = batch;
+    const tag = newTag();
+    const beganMs = performance.now();
     try {
       if (this.#hasHung) await until(endMs, connection.query(CHECK_TABLES));
       this.#hasHung = false;
       const items = operations.map(({ item }) => item);
-      const leftMs = Math.min(...operations.map(({ due }) => due.sendMs)) - performance.now();
-      const values = statement.values(name, items, batch.tries === 0 ? leftMs / 2 : 0);
+      const values = statement.values(name, items, this.#execution(batch, tag));
       const { rows } = await until(endMs, connection.query(statement.text, values));
+      this.#responseTime.add(performance.now() - beganMs);
       const byNumber = new Map((rows as Row[]).map((row) => [Number(row['i'] ?? 0), row]));
       for (const [i, { resolve }] of operations.entries()) resolve(byNumber.get(i + 1) ?? byNumber.get(0));
       return true;
     } catch (error) {
-      this.#hasHung ||= error instanceof Overdue;
       this.#onError(batch, error);
       if (rollbackCode(error) !== undefined) return !isReadOnly(error);
-      this.#abandoned.add(connection);
+      // A timeout of the client or of a pooler can come before ours.
+      const hasHung = error instanceof Overdue || performance.now() - beganMs >= this.#responseTime.overdueMs;
+      this.#hasHung ||= hasHung;
+      if (isLending(this.#pool) && (hasHung || !statement.isRead)) this.#abandoned.add(tag, hasHung);
       return false;
     }
+  }
+
+  #execution(batch: Batch, tag: number): Execution {
+    const leftMs = Math.min(...batch.operations.map(({ due }) => due.sendMs)) - performance.now();
+    // A lock timeout of 0 would mean none.
+    const longestMs = Math.max(1, Math.ceil(leftMs / 2));
+    if (batch.tries >= QUICK_TRIES && this.#writesMax > 1) this.#patient ??= batch;
+    const factor = this.#patient === batch ? PATIENT_FACTOR : 1;
+    const lockMs = Math.min(longestMs, Math.ceil(factor * this.#responseTime.lockMs));
+    return { tag, lockMs, patienceMs: batch.tries === 0 ? longestMs : lockMs };
   }
 
   #onError(batch: Batch, error: unknown): void {
@@ -253,7 +287,7 @@ export class Batcher {
     else if (code && operations.length > 1) for (const operation of operations) retry([operation], 0);
     else if (code === LOCK_NOT_AVAILABLE) retry(operations, pauseMs);
     else if (code || isUnsent(error)) rejectUnchanged(operations, error);
-    else if (statement.isIdempotent && tries < CONNECTION_TRIES) retry(operations, 0);
+    else if (statement.isIdempotent) retry(operations, 0);
     else for (const { reject } of operations) reject(error);
   }
 }

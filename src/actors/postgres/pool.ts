@@ -7,8 +7,8 @@ export interface PostgresPool {
 }
 
 export interface Connection extends PostgresPool {
-  /** The id of its server process, if the client tells it. */
-  readonly processID?: number | undefined;
+  /** True if it has waited in the pool, where it may have died unnoticed. */
+  readonly wasIdle: boolean;
   /** Returns the connection to the pool, or closes it if `isBroken` is true. */
   release(isBroken: boolean): void;
 }
@@ -16,8 +16,12 @@ export interface Connection extends PostgresPool {
 /** A Pool of `pg`. It is recognized by `totalCount`, because a Client has `connect` too. */
 interface LendingPool extends PostgresPool {
   readonly totalCount: number;
+  readonly idleCount: number;
+  readonly waitingCount: number;
   readonly options?: { readonly max?: number };
-  connect(): Promise<Connection & Record<'on' | 'off', (event: 'error', listener: () => void) => unknown>>;
+  connect(): Promise<
+    Omit<Connection, 'wasIdle'> & Record<'on' | 'off', (event: 'error', listener: () => void) => unknown>
+  >;
 }
 
 /** The size to assume for a pool that does not state one. It is the default of `pg`. */
@@ -50,9 +54,18 @@ export const CHECK_TABLES = `DO $$ BEGIN
   END IF;
   END $$`;
 
+export function poolSize(pool: PostgresPool): number {
+  return (pool as LendingPool).options?.max ?? POOL_SIZE;
+}
+
+/** True while queries wait for a connection. `waitingCount` includes those that get an idle one in the next tick. */
+export function hasQueue(pool: PostgresPool): boolean {
+  return isLending(pool) && pool.waitingCount > pool.idleCount && pool.totalCount >= poolSize(pool);
+}
+
 /** The number of connections that the store may use. It leaves half of the pool to the program. */
 export function connectionsMax(pool: PostgresPool): number {
-  return Math.max(1, Math.floor(((pool as LendingPool).options?.max ?? POOL_SIZE) / 2));
+  return Math.max(1, Math.floor(poolSize(pool) / 2));
 }
 
 /**
@@ -68,14 +81,15 @@ export function connect(pool: PostgresPool, endMs: number): Promise<Connection> 
 }
 
 async function borrow(pool: PostgresPool): Promise<Connection> {
-  if (!isLending(pool)) return { query: (text, values) => pool.query(text, values), release() {} };
+  if (!isLending(pool)) return { wasIdle: false, query: (text, values) => pool.query(text, values), release() {} };
+  const wasIdle = pool.idleCount > pool.waitingCount;
   const client = await pool.connect();
   // Ignore the connection's 'error' event, because the query rejects with the same error. Without a listener, the event
   // would end the process.
   const ignore = (): void => {};
   client.on('error', ignore);
   return {
-    processID: client.processID,
+    wasIdle,
     query: (text, values) => client.query(text, values),
     release(isBroken) {
       client.release(isBroken);
@@ -102,7 +116,7 @@ export function isUnsent(error: unknown): boolean {
   return code === 'ECONNREFUSED' || syscall === 'connect' || syscall === 'getaddrinfo';
 }
 
-function isLending(pool: PostgresPool): pool is LendingPool {
+export function isLending(pool: PostgresPool): pool is LendingPool {
   return 'totalCount' in pool && typeof (pool as LendingPool).connect === 'function';
 }
 

@@ -4,15 +4,24 @@ import { Buffer } from 'node:buffer';
 import type { StoredAlarm } from '../store.ts';
 import type { Statement } from './batcher.ts';
 
-/** The lock timeout of a statement, ms. It is short so that one locked row does not hold up a batch or a connection. */
-const LOCK_MS = 20;
-const waitingAtMost = (ms: string): string => `(SELECT set_config('lock_timeout', ${ms}, true)) IS NOT NULL`;
-const IMPATIENT = waitingAtMost(`'${LOCK_MS}'`);
+/** A condition that tags the statement with parameter `n` (see newTag()). */
+const tagged = (n: number): string => `(SELECT pg_try_advisory_xact_lock_shared($${n}::bigint)) IS NOT NULL`;
+/**
+ * The condition of each write. Parameter `n` is its tag, and the next one its lock timeout. The timeout covers triggers
+ * too, or a trigger that is blocked for one actor would fail the whole batch.
+ */
+const guarded = (n: number): string =>
+  `${tagged(n)} AND (SELECT set_config('lock_timeout', $${n + 1}, true)) IS NOT NULL`;
+const guardValues = (tag: number, lockMs: number): unknown[] => [tag, `${lockMs}`];
 /**
  * A condition that makes the checks of the alarms' foreign key use an index. A connection caches their plans, so a scan
- * that was chosen for a small table would be repeated for each row of a later burst.
+ * that was chosen for a small table would be repeated for each row of a later burst. It does nothing if the tables have
+ * triggers, whose plans it would change too.
  */
-const BY_INDEX = `(SELECT set_config('enable_seqscan', 'off', true)) IS NOT NULL`;
+const BY_INDEX = `(
+        SELECT CASE count(*) WHEN 0 THEN set_config('enable_seqscan', 'off', true) ELSE '' END FROM pg_trigger
+        WHERE tgrelid IN ('hearsay_actor_states_v1'::regclass, 'hearsay_actor_alarms_v1'::regclass) AND NOT tgisinternal
+      ) IS NOT NULL`;
 /**
  * A condition that fails the statement on a read-only server. After a switchover, the pool may still hold connections
  * to a standby, whose rows are stale.
@@ -47,106 +56,10 @@ const literalOf = (values: readonly (number | string | null)[]): string => `{${J
 const flatten = <T>(lists: (readonly T[])[]): T[] => ([] as T[]).concat(...lists);
 const columnsOf = (fences: readonly Fence[]) => [fences.map(({ shard }) => shard), fences.map(({ token }) => token)];
 
-const ALARMS_CONSTRAINT = `SELECT conname FROM pg_constraint
-      WHERE conrelid = to_regclass('hearsay_actor_alarms_v1') AND conname = 'hearsay_alarm_actor_v1'`;
-
-/**
- * Finds out which tables exist, and the database's encoding. It runs before CREATE_TABLES, so that a role without the
- * right to create tables can still use existing ones.
- */
-export const INSPECT: Statement<undefined> = {
-  text: `
-    SELECT to_regclass('hearsay_actor_states_v1')::text AS states, to_regclass('hearsay_actor_alarms_v1')::text AS alarms,
-      current_setting('server_encoding') AS encoding,
-      (${ALARMS_CONSTRAINT}) AS tied`,
-  isIdempotent: true,
-  values: () => [],
-};
-
-/**
- * Creates the tables. The advisory lock serializes hosts that start at the same time; with IF NOT EXISTS alone, all but
- * one would fail.
- *
- * Keys and states are stored as JSON in `text` columns. Keys need JSON because it escapes U+0000, which `text` cannot
- * hold. The type is not `jsonb`, because that would change the order of properties.
- *
- * The primary key uses a hash of the actor's key, because the key itself can exceed the size of an index entry.
- */
-export const CREATE_TABLES: Statement<undefined> = {
-  text: `DO $$ BEGIN
-    PERFORM pg_advisory_xact_lock(hashtext('hearsay_actors'));
-    CREATE TABLE IF NOT EXISTS hearsay_actor_sets_v1 (name text PRIMARY KEY, count integer NOT NULL);
-    CREATE TABLE IF NOT EXISTS hearsay_actor_tokens_v1 (
-      name text, shard integer, token bigint NOT NULL, PRIMARY KEY (name, shard));
-    CREATE TABLE IF NOT EXISTS hearsay_actor_states_v1 (
-      name text, key_hash bytea, key text NOT NULL, version integer NOT NULL, state text NOT NULL,
-      PRIMARY KEY (name, key_hash));
-    END $$`,
-  isIdempotent: true,
-  values: () => [],
-};
-
-/**
- * Creates the table of alarms, which only hosts with alarms need. Neither of its two indexes starts with `name`, on
- * purpose. If both did, both would match every query. The planner could then pick the wrong one for a new `name` that
- * its statistics do not cover yet.
- */
-export const CREATE_ALARMS: Statement<undefined> = {
-  text: `DO $$ BEGIN
-    PERFORM pg_advisory_xact_lock(hashtext('hearsay_actors'));
-    CREATE TABLE IF NOT EXISTS hearsay_actor_alarms_v1 (
-      name text, key_hash bytea, key text NOT NULL, shard integer NOT NULL,
-      at bigint NOT NULL, failures integer NOT NULL, due_at bigint NOT NULL,
-      PRIMARY KEY (key_hash, name), UNIQUE (shard, name, due_at, key_hash));
-    END $$`,
-  isIdempotent: true,
-  values: () => [],
-};
-
-/**
- * Makes the database delete an alarm with its actor. A host without alarms deletes only the actor, and the next actor
- * of that key would inherit the alarm. No row changes, so hosts of all releases can share the table.
- *
- * Hosts work without the constraint. If this one may not add it, or the tables are busy, a later start tries again.
- */
-export const TIE_ALARMS: Statement<undefined> = {
-  text: `DO $$ BEGIN
-    SET LOCAL lock_timeout = 200;
-    PERFORM pg_advisory_xact_lock(hashtext('hearsay_actors'));
-    IF EXISTS (${ALARMS_CONSTRAINT}) THEN RETURN; END IF;
-    LOCK hearsay_actor_states_v1 IN SHARE ROW EXCLUSIVE MODE;
-    ALTER TABLE hearsay_actor_alarms_v1 ADD CONSTRAINT hearsay_alarm_actor_v1 FOREIGN KEY (name, key_hash)
-      REFERENCES hearsay_actor_states_v1 ON DELETE CASCADE NOT VALID;
-    EXCEPTION WHEN insufficient_privilege OR lock_not_available OR duplicate_object THEN RETURN;
-    END $$`,
-  isIdempotent: true,
-  values: () => [],
-};
-
-const READ_WRITE = ['SELECT', 'INSERT', 'UPDATE', 'DELETE'];
-/** The privileges that a host needs on each table. */
-export const GRANTS = {
-  sets: ['SELECT', 'INSERT'],
-  tokens: ['SELECT', 'INSERT', 'UPDATE'],
-  states: READ_WRITE,
-  alarms: READ_WRITE,
-};
-
-/** Returns the GRANT statement that the role lacks for a table, if any. `name` is a key of GRANTS. */
-export const MISSING_GRANT: Statement<undefined> = {
-  text: `
-    SELECT 'GRANT ' || string_agg(privilege, ', ') || ' ON ' || $1::text || ' TO ' || quote_ident(current_user) AS missing
-    FROM unnest($2::text[]) AS privilege WHERE NOT CASE privilege
-      WHEN 'DELETE' THEN has_table_privilege($1::text, privilege) ELSE has_any_column_privilege($1::text, privilege) END`,
-  isIdempotent: true,
-  isRead: true,
-  values: (name) => [`hearsay_actor_${name}_v1`, GRANTS[name as keyof typeof GRANTS]],
-};
-
 export const RECORD_COUNT: Statement<number> = {
-  text: `INSERT INTO hearsay_actor_sets_v1 SELECT $1::text, $2::integer WHERE ${IMPATIENT} ON CONFLICT DO NOTHING`,
+  text: `INSERT INTO hearsay_actor_sets_v1 SELECT $1::text, $2::integer WHERE ${guarded(3)} ON CONFLICT DO NOTHING`,
   isIdempotent: true,
-  values: (name, [count]) => [name, count],
+  values: (name, [count], { tag, lockMs }) => [name, count, ...guardValues(tag, lockMs)],
 };
 
 export const READ_COUNT: Statement<undefined> = {
@@ -161,39 +74,42 @@ export const READ_COUNT: Statement<undefined> = {
  */
 export const IDENTIFY: Statement<number> = {
   text: `
-    INSERT INTO hearsay_actor_tokens_v1 AS tokens SELECT $1::text, -1, $2::bigint WHERE ${IMPATIENT}
+    INSERT INTO hearsay_actor_tokens_v1 AS tokens SELECT $1::text, -1, $2::bigint WHERE ${guarded(3)}
     ON CONFLICT (name, shard) DO UPDATE SET token = tokens.token RETURNING token`,
   isIdempotent: true,
-  values: (name, [proposal]) => [name, proposal],
+  values: (name, [proposal], { tag, lockMs }) => [name, proposal, ...guardValues(tag, lockMs)],
 };
 
 export const READ_TOKEN: Statement<number> = {
   text: `
     SELECT i, token FROM unnest($2::integer[]) WITH ORDINALITY AS given (shard, i)
-    JOIN hearsay_actor_tokens_v1 USING (shard) WHERE name = $1 AND ${ON_PRIMARY}`,
+    JOIN hearsay_actor_tokens_v1 USING (shard) WHERE name = $1 AND ${ON_PRIMARY} AND ${tagged(3)}`,
   isRead: true,
   isIdempotent: true,
-  values: (name, shards) => [name, shards],
+  values: (name, shards, { tag }) => [name, shards, tag],
 };
 
 /**
  * Advances a shard's fencing token, but only if the new token is the stored one plus 1. So a delayed statement cannot
  * take the shard from a later owner.
  *
- * The statement waits for the row's lock for `patienceMs`, if that is longer than the usual LOCK_MS. An old owner that
- * keeps committing holds this lock almost all the time, so a short wait would keep failing.
+ * The statement waits for the row's lock for `patienceMs`. An old owner that keeps committing holds this lock almost all
+ * the time, so a short wait would keep failing.
+ *
+ * `alarms` says whether there is a table of alarms from which this role can delete. The old owner may have created it.
  */
 export const ADVANCE_TOKEN: Statement<Fence> = {
   text: `
     WITH given AS (SELECT * FROM unnest($2::integer[], $3::bigint[]) WITH ORDINALITY AS given (shard, token, i)),
     advanced AS (
       INSERT INTO hearsay_actor_tokens_v1 AS tokens
-      SELECT $1::text, shard, token FROM given WHERE ${waitingAtMost('$4')} ORDER BY shard
+      SELECT $1::text, shard, token FROM given WHERE ${guarded(4)} ORDER BY shard
       ON CONFLICT (name, shard) DO UPDATE SET token = excluded.token WHERE tokens.token = excluded.token - 1
       RETURNING shard, token)
-    SELECT i FROM given JOIN advanced USING (shard, token)`,
+    SELECT i, (has_table_privilege(alarms, 'DELETE') AND has_table_privilege(alarms, 'SELECT'))::integer AS alarms
+    FROM given JOIN advanced USING (shard, token), to_regclass('hearsay_actor_alarms_v1') AS alarms`,
   isIdempotent: true,
-  values: (name, fences, patienceMs) => [name, ...columnsOf(fences), `${Math.ceil(Math.max(LOCK_MS, patienceMs))}`],
+  values: (name, fences, { tag, patienceMs }) => [name, ...columnsOf(fences), ...guardValues(tag, patienceMs)],
 };
 
 /** A subquery for the row of one key. LIMIT keeps the planner from scanning the table, whatever its statistics say. */
@@ -203,13 +119,13 @@ const rowOfKey = (columns: string, table: 'states' | 'alarms'): string => `LATER
 
 const loadText = (columns = '', alarms = ''): string => `
     SELECT i, states.*${columns} FROM unnest($2::text[]) WITH ORDINALITY AS given (hashed, i)
-    CROSS JOIN ${rowOfKey('version, state', 'states')} ${alarms} WHERE ${ON_PRIMARY}`;
+    CROSS JOIN ${rowOfKey('version, state', 'states')} ${alarms} WHERE ${ON_PRIMARY} AND ${tagged(3)}`;
 
 export const LOAD: Statement<string> = {
   text: loadText(),
   isRead: true,
   isIdempotent: true,
-  values: (name, keys) => [name, literalOf(keys.map(hashed))],
+  values: (name, keys, { tag }) => [name, literalOf(keys.map(hashed)), tag],
 };
 
 export const LOAD_ACTOR: Statement<string> = {
@@ -232,15 +148,16 @@ export const NEXT_ALARMS: Statement<{
       SELECT key, due_at FROM hearsay_actor_alarms_v1 AS alarms
       WHERE alarms.shard = given.shard AND name = $1 AND due_at <= ($4::bigint[])[i]
       ORDER BY due_at LIMIT ($5::integer[])[i]) AS found
-    WHERE ${ON_PRIMARY} GROUP BY i`,
+    WHERE ${ON_PRIMARY} AND ${tagged(6)} GROUP BY i`,
   isRead: true,
   isIdempotent: true,
-  values: (name, queries) => [
+  values: (name, queries, { tag }) => [
     name,
     queries.flatMap(({ shards }, i) => shards.map(() => i + 1)),
     queries.flatMap(({ shards }) => shards),
     queries.map(({ until }) => until),
     queries.map(({ limit }) => limit),
+    tag,
   ],
 };
 
@@ -252,15 +169,15 @@ export const NEXT_ALARMS: Statement<{
  * The DELETE joins on the whole primary key instead of filtering by `name = $1`. With that filter, the planner would
  * read all rows of a name that its statistics do not cover yet.
  */
-const commitText = (alarms = { arrays: '', columns: '', steps: '' }): string => `
+const commitText = ({ arrays = '', columns = '', steps = '', condition = '' }): string => `
     WITH fence AS (
       SELECT i, shard FROM hearsay_actor_tokens_v1 AS tokens
       JOIN unnest($2::integer[], $3::bigint[]) WITH ORDINALITY AS given (shard, token, i) USING (shard, token)
-      WHERE name = $1 AND ${IMPATIENT} AND ${BY_INDEX} ORDER BY shard FOR SHARE OF tokens),
+      WHERE name = $1 AND ${guarded(9)}${condition} ORDER BY shard FOR SHARE OF tokens),
     changes AS (
       SELECT $1 AS name, sha256(decode(hashed, 'base64')) AS key_hash, *
-      FROM unnest($4::bigint[], $5::text[], $6::text[], $7::integer[], $8::text[]${alarms.arrays})
-        AS given (i, hashed, key, version, state${alarms.columns})
+      FROM unnest($4::bigint[], $5::text[], $6::text[], $7::integer[], $8::text[]${arrays})
+        AS given (i, hashed, key, version, state${columns})
       JOIN fence USING (i)),
     deleted AS (
       DELETE FROM hearsay_actor_states_v1 AS states USING changes
@@ -269,13 +186,13 @@ const commitText = (alarms = { arrays: '', columns: '', steps: '' }): string => 
       INSERT INTO hearsay_actor_states_v1 AS states
       SELECT name, key_hash, key, version, state FROM changes WHERE state IS NOT NULL
       ON CONFLICT (name, key_hash) DO UPDATE SET version = excluded.version, state = excluded.state
-      WHERE (states.version, states.state) <> (excluded.version, excluded.state))${alarms.steps}
+      WHERE (states.version, states.state) <> (excluded.version, excluded.state))${steps}
     SELECT i FROM fence`;
 
 export const COMMIT: Statement<Commit> = {
-  text: commitText(),
+  text: commitText({}),
   isIdempotent: false,
-  values(name, commits) {
+  values(name, commits, { tag, lockMs }) {
     const all = flatten(commits.map(({ changes }) => changes));
     return [
       name,
@@ -285,31 +202,45 @@ export const COMMIT: Statement<Commit> = {
       all.map(({ keyJson }) => keyJson),
       literalOf(all.map(({ version }) => version)),
       all.map(({ state }) => state),
+      ...guardValues(tag, lockMs),
     ];
   },
   characters: ({ changes }) => changes.reduce((sum, { state }) => sum + (state?.length ?? 0), 0),
 };
 
-export const COMMIT_ACTORS: Statement<Commit> = {
-  ...COMMIT,
-  text: commitText({
-    arrays: ', $9::bigint[], $10::integer[], $11::bigint[]',
-    columns: ', at, failures, due_at',
-    steps: `,
+const deletingAlarms = (nullColumn: 'state' | 'at'): string => `,
     alarms_deleted AS (
       DELETE FROM hearsay_actor_alarms_v1 AS alarms USING changes
-      WHERE changes.at IS NULL AND (alarms.name, alarms.key_hash) = (changes.name, changes.key_hash)),
+      WHERE changes.${nullColumn} IS NULL AND (alarms.name, alarms.key_hash) = (changes.name, changes.key_hash))`;
+
+/** For a host without alarms. It deletes the alarm of a deleted actor, which the key's next actor would inherit. */
+export const COMMIT_DELETIONS: Statement<Commit> = { ...COMMIT, text: commitText({ steps: deletingAlarms('state') }) };
+
+const WITH_ALARMS = {
+  arrays: ', $11::bigint[], $12::integer[], $13::bigint[]',
+  columns: ', at, failures, due_at',
+  steps: `${deletingAlarms('at')},
     alarms_written AS (
       INSERT INTO hearsay_actor_alarms_v1 AS alarms
       SELECT name, key_hash, key, shard, at, failures, due_at FROM changes WHERE at IS NOT NULL
       ON CONFLICT (key_hash, name) DO UPDATE SET at = excluded.at, failures = excluded.failures, due_at = excluded.due_at
       WHERE (alarms.at, alarms.failures, alarms.due_at) <> (excluded.at, excluded.failures, excluded.due_at))`,
-  }),
-  values(name, commits, patienceMs) {
+};
+
+export const COMMIT_ACTORS: Statement<Commit> = {
+  ...COMMIT,
+  text: commitText(WITH_ALARMS),
+  values(name, commits, execution) {
     const all = flatten(commits.map(({ changes }) => changes));
     const columns = (['at', 'failures', 'dueAt'] as const).map((field) =>
       literalOf(all.map(({ alarm }) => alarm?.[field] ?? null)),
     );
-    return [...COMMIT.values(name, commits, patienceMs), ...columns];
+    return [...COMMIT.values(name, commits, execution), ...columns];
   },
+};
+
+/** For tables whose foreign key this host could not remove (see UNTIE_ALARMS). */
+export const COMMIT_TIED_ACTORS: Statement<Commit> = {
+  ...COMMIT_ACTORS,
+  text: commitText({ ...WITH_ALARMS, condition: ` AND ${BY_INDEX}` }),
 };

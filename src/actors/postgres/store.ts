@@ -1,9 +1,18 @@
 import { invalidArgument } from '../../util/error-helpers.ts';
 import { errorMessage } from '../../util/error-message.ts';
-import { type ActorStore, type AlarmStore, TIMEOUT_MS, unchanged } from '../store.ts';
+import {
+  type ActorStore,
+  type AlarmStore,
+  HAS_QUEUE,
+  type PooledStore,
+  type StateChanges,
+  TIMEOUT_MS,
+  unchanged,
+} from '../store.ts';
 import { Batcher, type Due, dueIn } from './batcher.ts';
-import type { PostgresPool } from './pool.ts';
+import { hasQueue, type PostgresPool } from './pool.ts';
 import * as sql from './statements.ts';
+import { Tables } from './tables.ts';
 
 /**
  * Returns a store that keeps actors in PostgreSQL 11 or newer. The result is an AlarmStore, so it keeps alarms too. It
@@ -14,50 +23,35 @@ import * as sql from './statements.ts';
 export function postgresStore(pool: PostgresPool): ActorStore {
   if (typeof pool?.query !== 'function') throw invalidArgument('pool: expected a Pool of the package `pg`');
   const batcher = Batcher.of(pool);
-  /** Whether the database's encoding is UTF-8. It is known once the tables exist. */
-  let isUtf8: boolean | undefined;
-  let hasAlarms = false;
+  const tables = new Tables(batcher);
   const counts = new Map<string, number>();
-  const checkGrants = async (due: Due, ...tables: (keyof typeof sql.GRANTS)[]): Promise<void> => {
-    const rows = await Promise.all(tables.map((table) => batcher.run(sql.MISSING_GRANT, table, undefined, due)));
-    const missing = rows.flatMap((row) => row?.['missing'] ?? []);
-    if (missing.length > 0) throw new Error(`the database role lacks privileges: ${missing.join('; ')}`);
-  };
-  const prepare = async (due: Due, needsAlarms: boolean): Promise<void> => {
-    const found = await batcher.run(sql.INSPECT, '', undefined, due);
-    if (!found?.['states']) await batcher.run(sql.CREATE_TABLES, '', undefined, due);
-    if (needsAlarms && !found?.['alarms'])
-      await batcher.run(sql.CREATE_ALARMS, '', undefined, due).catch((cause) => {
-        throw new Error(`cannot create the table hearsay_actor_alarms_v1: ${errorMessage(cause)}`, { cause });
-      });
-    if (needsAlarms) await checkGrants(due, 'alarms');
-    if (needsAlarms && !found?.['tied']) await batcher.run(sql.TIE_ALARMS, '', undefined, due);
-    isUtf8 = found?.['encoding'] === 'UTF8';
-    hasAlarms ||= needsAlarms;
-  };
   const begin = async (timeoutMs = TIMEOUT_MS, needsAlarms = false): Promise<Due> => {
     const due = dueIn(timeoutMs);
-    if (isUtf8 === undefined || (needsAlarms && !hasAlarms))
-      await prepare(due, needsAlarms).catch((error) => Promise.reject(unchanged(errorMessage(error), error)));
+    if (!tables.isPrepared(needsAlarms))
+      await tables.prepare(due, needsAlarms).catch((error) => Promise.reject(unchanged(errorMessage(error), error)));
     return due;
   };
   const tokenOf = async (name: string, shard: number, due: Due): Promise<number> =>
     Number((await batcher.run(sql.READ_TOKEN, name, shard, due))?.['token'] ?? 0);
-  const textOf = (json: string): string => (isUtf8 ? json : escaped(json));
+  const textOf = (json: string): string => (tables.isUtf8 ? json : escaped(json));
   const loader =
     (statement: typeof sql.LOAD): AlarmStore['loadActor'] =>
     async (name, key, timeoutMs) => {
       const row = await batcher.run(statement, name, key, await begin(timeoutMs, statement === sql.LOAD_ACTOR));
       if (!row) return undefined;
       const { version, state, at = null, failures, due_at: dueAt } = row;
-      const stored = { version: Number(version), json: isUtf8 ? String(state) : unescaped(String(state)) };
+      const stored = { version: Number(version), json: tables.isUtf8 ? String(state) : unescaped(String(state)) };
       if (at === null) return stored;
       return { ...stored, alarm: { at: Number(at), failures: Number(failures), dueAt: Number(dueAt) } };
     };
+  const commitOf = (changes: StateChanges, withAlarms: boolean): typeof sql.COMMIT => {
+    if (withAlarms) return tables.isTied ? sql.COMMIT_TIED_ACTORS : sql.COMMIT_ACTORS;
+    return tables.canDeleteAlarms && [...changes.values()].includes(undefined) ? sql.COMMIT_DELETIONS : sql.COMMIT;
+  };
   const committer =
-    (statement: typeof sql.COMMIT): AlarmStore['commitActors'] =>
+    (withAlarms: boolean): AlarmStore['commitActors'] =>
     async (name, shard, token, actors, timeoutMs) => {
-      const due = await begin(timeoutMs, statement === sql.COMMIT_ACTORS);
+      const due = await begin(timeoutMs, withAlarms);
       if (actors.size === 0) return token > 0 && (await tokenOf(name, shard, due)) === token;
       const changes = Array.from(actors, ([key, actor]) => ({
         key,
@@ -66,16 +60,17 @@ export function postgresStore(pool: PostgresPool): ActorStore {
         state: actor ? textOf(actor.json) : null,
         alarm: actor?.alarm,
       }));
-      return (await batcher.run(statement, name, { shard, token, changes }, due)) !== undefined;
+      return (await batcher.run(commitOf(actors, withAlarms), name, { shard, token, changes }, due)) !== undefined;
     };
-  const store: AlarmStore = {
+  const store: AlarmStore & PooledStore = {
+    [HAS_QUEUE]: () => hasQueue(pool),
     async identify(name, proposal, timeoutMs) {
       return Number((await batcher.run(sql.IDENTIFY, name, proposal, await begin(timeoutMs)))?.['token']);
     },
     async acquire(name, shard, count, timeoutMs) {
       const due = await begin(timeoutMs);
       if (!counts.has(name)) {
-        await checkGrants(due, 'sets', 'tokens', 'states');
+        await tables.checkGrants(due, 'sets', 'tokens', 'states');
         await batcher.run(sql.RECORD_COUNT, name, count, due);
         counts.set(name, Number((await batcher.run(sql.READ_COUNT, name, undefined, due))?.['count']));
       }
@@ -84,13 +79,16 @@ export function postgresStore(pool: PostgresPool): ActorStore {
       // Each further round means that another host has acquired the shard meanwhile. The deadline ends the loop.
       for (;;) {
         const token = (await tokenOf(name, shard, due)) + 1;
-        if (await batcher.run(sql.ADVANCE_TOKEN, name, { shard, token }, due)) return token;
+        const row = await batcher.run(sql.ADVANCE_TOKEN, name, { shard, token }, due);
+        if (!row) continue;
+        tables.canDeleteAlarms = Number(row['alarms']) === 1;
+        return token;
       }
     },
     load: loader(sql.LOAD),
-    commit: committer(sql.COMMIT),
+    commit: committer(false),
     loadActor: loader(sql.LOAD_ACTOR),
-    commitActors: committer(sql.COMMIT_ACTORS),
+    commitActors: committer(true),
     async nextAlarms(name, shards, until, limit, timeoutMs) {
       const row = await batcher.run(sql.NEXT_ALARMS, name, { shards, until, limit }, await begin(timeoutMs, true));
       const found: [string, number, number][] = row ? JSON.parse(String(row['alarms'])) : [];
