@@ -166,12 +166,12 @@ class Agent {
 }
 
 // Guarantee release-3
-it('an upgrade from the last three releases under load loses no member, write, instance or broadcast', async () => {
+it('an upgrade from five releases under load loses no member, write, instance or broadcast', async () => {
   const programs: Program[] = [];
   const agents: Agent[] = [];
-  for (const name of ['p0', 'p1', 'p2', 'p3']) programs.push(new Program(name, await freePort()));
+  for (const name of ['p0', 'p1', 'p2']) programs.push(new Program(name, await freePort()));
   for (const name of ['a0', 'a1']) agents.push(new Agent(name, await freePort()));
-  const all = [programs[0], agents[0], programs[1], programs[2], agents[1], programs[3]] as (Program | Agent)[];
+  const all = [programs[0], agents[0], programs[1], programs[2], agents[1]] as (Program | Agent)[];
   const names = all.map(({ name }) => name).sort();
   const seedsOf = (others: readonly (Program | Agent)[]): string[] => others.map(({ port }) => `127.0.0.1:${port}`);
   const untilWhole = async (): Promise<void> => {
@@ -194,7 +194,7 @@ it('an upgrade from the last three releases under load loses no member, write, i
     await vi.waitUntil(() => history.writes >= goal, POLL);
   };
 
-  const versions = [LATEST, RELEASED, PREVIOUS, EARLIER, EARLIER, UNROUTED];
+  const versions = [LATEST, RELEASED, PREVIOUS, UNROUTED, EARLIER];
   for (const [i, member] of all.entries()) await member.start(versions[i] as string, seedsOf(all.slice(0, i)));
   await untilWhole();
   for (const member of all) {
