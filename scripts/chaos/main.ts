@@ -20,7 +20,7 @@ import { DETECTOR, RACKS_APART } from './scenarios/detector.ts';
 import { LOAD } from './scenarios/load.ts';
 import { MISLEADING } from './scenarios/misleading.ts';
 import { SHARD_CONTENTS } from './scenarios/shard-contents.ts';
-import { SHARDS } from './scenarios/shards.ts';
+import { SHARDS, SHORT_OUTAGES } from './scenarios/shards.ts';
 import { TOPICS } from './scenarios/topics.ts';
 
 interface Options {
@@ -44,7 +44,7 @@ const FIXED: readonly Scenario[] = [
   ...ACTORS,
   ...TOPICS,
 ];
-const NAMED = [...FIXED, RACKS_APART];
+const NAMED = [...FIXED, RACKS_APART, SHORT_OUTAGES];
 const RANDOM_DEFAULT = 2;
 /** Only ends a scenario that hangs, ms. */
 const SCENARIO_MS_MAX = 15 * 60_000;

@@ -134,6 +134,8 @@ export class Simulation {
     this.#leaves = new SimLeaves(seed, this.#timeline, this.#packets, (address) => this.#nodeAt(address));
     this.#outside = {
       timeline: this.#timeline,
+      network: this.network,
+      nodeAt: (address) => this.#nodeAt(address),
       send: (from, to, bytes) => this.#send(from, to, bytes),
       connect: (from, to, timeoutMs, done) => this.#streams.connect(from, this.#nodeAt(to), timeoutMs, done),
       onEvent: (node, event) => this.#onEvent(node, event),

@@ -69,3 +69,42 @@ test('five sets of shards need no more probes than one', LONG, async () => {
   expect(one).toBeGreaterThanOrEqual(3 * 2 * 25);
   expect(await recordsOfTenSeconds(world)).toBeLessThanOrEqual(one + 5);
 });
+
+/** Three hosts that have been stable for so long that their idle links have closed. */
+async function offloaded(names = ['h0', 'h1', 'h2']): Promise<World> {
+  const world = new World({ quorum: 2 });
+  world.sim.addNode('c');
+  for (const name of ['h0', 'h1', 'h2']) world.sim.addNode(name).hasLeaseOffload = names.includes(name);
+  world.sim.joinAll();
+  for (const name of ['h0', 'h1', 'h2']) world.host(name);
+  await world.sim.runAsync(26_000);
+  return world;
+}
+
+test.each([400, 600])('with the offload, outages of %i ms close no shard, and the pings go on', async (ms) => {
+  const world = await offloaded();
+  const { sim, gains } = world;
+  const { length } = gains;
+  for (let i = 0; i < 12; i++) {
+    const end = sim.rule(() => 'drop');
+    await sim.runAsync(ms);
+    end();
+    await sim.runAsync(3000 + 37 * i);
+  }
+  expect([gains.length, world.verdict(), await recordsOfTenSeconds(world)]).toEqual([length, FLAWLESS, 0]);
+});
+
+// Guarantee shard-4
+test.each([[[]], [['h0']], [['h0', 'h1', 'h2']]])(
+  'a cut ends the lease in time, with the offload on %j',
+  async (names) => {
+    const world = await offloaded(names);
+    world.sim.partition(['h0']);
+    await world.sim.runAsync(QUORUM_LEASE_MS / 2);
+    expect(world.shardsOf('h0')).not.toEqual([]);
+    await world.sim.runAsync(QUORUM_LEASE_MS / 2 + 10);
+    expect(world.shardsOf('h0')).toEqual([]);
+    await world.sim.runAsync(5000);
+    expect([world.shardsOf('h1').length + world.shardsOf('h2').length, world.twoOwners]).toEqual([world.count, []]);
+  },
+);

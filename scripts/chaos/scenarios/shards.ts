@@ -1,10 +1,12 @@
 // The story of `make shards`, with the engine in its own thread and a firewall for the partition.
 import assert from 'node:assert/strict';
+import { ENGINE_LINK_IDLE_MS } from '../../../src/driver/links/engine-calls.ts';
 import type { LedgerEntry } from '../../../src/sim/chaos/shards/ledger.ts';
 import type { ShardProgram } from '../../../src/sim/chaos/shards/program.ts';
 import { HOSTS, playShards, SETUP } from '../../shards/play.ts';
 import { hostTestbedOf } from '../host-testbed.ts';
-import { eventsOf, type Scenario } from '../scenario.ts';
+import type { Scope } from '../member.ts';
+import { eventsOf, form, type Scenario } from '../scenario.ts';
 
 export const SHARDS: readonly Scenario[] = [
   {
@@ -27,3 +29,40 @@ export const SHARDS: readonly Scenario[] = [
     },
   },
 ];
+
+type LeaseScope = Scope & { signals?: AbortSignal[] };
+
+export const SHORT_OUTAGES: Scenario = {
+  name: 'short-outages',
+  claim: 'outages of 400 ms close no shard of a quorum whose links have closed as idle',
+  isExclusive: true,
+  async play(run, testbed) {
+    await form(run, 'a', 'b', 'c');
+    const members = ['a', 'b', 'c'].map((name) => testbed.member(name));
+    for (const member of members) {
+      await member.evaluate((scope: LeaseScope) => {
+        const signals: AbortSignal[] = [];
+        scope.signals = signals;
+        scope.cluster.shards('s', {
+          count: 24,
+          quorum: 2,
+          gain: ({ signal }) => signals.push(signal),
+          answer: () => '',
+        });
+      });
+    }
+    const ended = async (): Promise<boolean[]> => {
+      const read = ({ signals = [] }: LeaseScope) => signals.map(({ aborted }) => aborted);
+      return (await Promise.all(members.map((member) => member.evaluate(read)))).flat();
+    };
+    await testbed.wait(2 * ENGINE_LINK_IDLE_MS);
+    const before = await ended();
+    assert.equal(before.filter((isEnded) => !isEnded).length, 24);
+    for (let i = 0; i < 3; i++) {
+      await Promise.all([testbed.setNetwork({ isCut: () => true }), testbed.wait(400)]);
+      await testbed.setNetwork({});
+      await testbed.wait(3000);
+      assert.deepEqual(await ended(), before);
+    }
+  },
+};

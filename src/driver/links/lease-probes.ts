@@ -33,6 +33,8 @@ interface Contact {
  * Renews the leases for all shard sets of this host, by probing other members. A probe is an empty record, which the
  * other engine confirms unless it has declared this member dead. Probes have links of their own, so that they never
  * queue behind data. While all goes well, the LeaseOffload takes over, and no JavaScript runs on either engine.
+ *
+ * The links close meanwhile, and TCP repeats a lost SYN too late for a lease. So pings accompany urgent probes.
  */
 export class LeaseProbes {
   readonly #world: LinkWorld;
@@ -50,7 +52,9 @@ export class LeaseProbes {
   #offsetMs = Number.NEGATIVE_INFINITY;
   #cancelTimer: (() => void) | undefined;
   /** The members that the offload pings. */
-  #offloaded: readonly Contact[] = [];
+  readonly #pinged: Contact[] = [];
+  /** True while the pings alone renew the lease, and no timer runs. */
+  #isOffloaded = false;
 
   constructor(engine: GossipEngine, world: LinkWorld, offload?: LeaseOffload) {
     this.#engine = engine;
@@ -62,7 +66,7 @@ export class LeaseProbes {
   }
 
   renew({ nowMs, quorums, added }: LeaseRequest): void {
-    this.#endOffload();
+    this.#endPings();
     this.#offsetMs = Math.max(this.#offsetMs, nowMs - this.#world.now());
     const contacts = new Map<string, Contact>();
     for (const [member, memory] of added) {
@@ -83,7 +87,7 @@ export class LeaseProbes {
   }
 
   stop(): void {
-    this.#endOffload();
+    this.#endPings();
     this.#quorums = [];
     this.#cancelTimer?.();
     this.#ends.stop();
@@ -94,46 +98,68 @@ export class LeaseProbes {
     const nowMs = this.#world.now();
     const confirmedMs = (member: string): number => (this.#contacts.get(member) as Contact).confirmedMs;
     let dueMs = Number.POSITIVE_INFINITY;
+    let isRenewed = true;
     const confirming = new Set<string>();
-    for (const { members, needed } of this.#quorums) {
-      if (members.length < needed) continue;
+    const urgent = new Set<string>();
+    if (mayProbe) this.#endPings();
+    for (const { members, needed } of this.#quorums.filter((one) => one.members.length >= one.needed)) {
       const latestFirst = [...members].sort((a, b) => confirmedMs(b) - confirmedMs(a) || 0);
-      const renewMs = confirmedMs(latestFirst[needed - 1] as string) + RENEW_MS;
+      const sinceMs = confirmedMs(latestFirst[needed - 1] as string);
+      const renewMs = sinceMs + RENEW_MS;
       for (const member of latestFirst.slice(0, needed)) confirming.add(member);
+      if (nowMs < renewMs - EARLY_MS) {
+        dueMs = Math.min(dueMs, renewMs);
+        continue;
+      }
+      if (!mayProbe) return;
+      isRenewed = false;
       const isUrgent = nowMs >= renewMs + RETRY_MS - 2 * EARLY_MS;
-      if (mayProbe && nowMs >= renewMs - EARLY_MS)
-        for (const member of isUrgent ? latestFirst : latestFirst.slice(0, needed)) this.#probe(member, nowMs);
-      dueMs = Math.min(dueMs, nowMs < renewMs - EARLY_MS ? renewMs : (isUrgent ? nowMs : renewMs) + RETRY_MS);
+      for (const member of isUrgent ? latestFirst : latestFirst.slice(0, needed)) this.#probe(member, nowMs);
+      if (isUrgent && nowMs < sinceMs + QUORUM_LEASE_MS) for (const member of members) urgent.add(member);
+      dueMs = Math.min(dueMs, (isUrgent ? nowMs : renewMs) + RETRY_MS);
     }
-    const isRenewed = dueMs > nowMs + RETRY_MS + EARLY_MS;
-    if (!mayProbe && !isRenewed) return;
     this.#cancelTimer?.();
+    this.#endPings();
     if (!Number.isFinite(dueMs) || (isRenewed && this.#startOffload([...confirming], dueMs))) return;
+    this.#startPings([...urgent], nowMs);
     this.#cancelTimer = this.#world.after(dueMs - nowMs, () => this.#plan(true));
   }
 
   /** Returns false unless the offload can ping all of these members. */
   #startOffload(members: readonly string[], firstMs: number): boolean {
-    const contacts = members.map((member) => this.#contacts.get(member) as Contact);
-    if (!this.#offload || contacts.some(({ pingsFromMs }) => firstMs < pingsFromMs)) return false;
-    const pings = members.flatMap((member) => this.#engine.leasePing(member) ?? []);
-    if (pings.length < members.length) return false;
-    for (const [i, { to, start }] of pings.entries())
-      this.#offload.addLeasePing(to.ip, to.port, start, new Uint8Array((contacts[i] as Contact).published.memory));
-    // A Confirmation holds its time plus one.
-    this.#offload.startLeasePings(firstMs, RENEW_MS, this.#offsetMs + 1, this.#prng.next());
-    this.#offloaded = contacts;
-    return true;
+    const takesPings = (member: string): boolean =>
+      firstMs >= (this.#contacts.get(member) as Contact).pingsFromMs && this.#engine.leasePing(member) !== undefined;
+    this.#isOffloaded = this.#offload !== undefined && members.every(takesPings);
+    if (this.#isOffloaded) this.#startPings(members, firstMs);
+    return this.#isOffloaded;
   }
 
-  #endOffload(): void {
+  #startPings(members: readonly string[], firstMs: number): void {
+    for (const member of this.#offload ? members : []) {
+      const [ping, contact] = [this.#engine.leasePing(member), this.#contacts.get(member) as Contact];
+      if (!ping) continue;
+      this.#offload?.addLeasePing(ping.to.ip, ping.to.port, ping.start, new Uint8Array(contact.published.memory));
+      this.#pinged.push(contact);
+    }
+    // A Confirmation holds its time plus one.
+    if (this.#pinged.length > 0)
+      this.#offload?.startLeasePings(firstMs, RENEW_MS, this.#offsetMs + 1, this.#prng.next());
+  }
+
+  #endPings(): void {
+    if (this.#pinged.length === 0) return;
     const nowMs = this.#world.now();
     this.#offload?.stopLeasePings();
-    for (const contact of this.#offloaded) {
-      contact.confirmedMs = contact.published.sentMs - this.#offsetMs;
-      if (nowMs - contact.confirmedMs > RENEW_MS) contact.pingsFromMs = nowMs + contact.backoff.next();
+    for (const contact of this.#pinged.splice(0)) {
+      const confirmedMs = contact.published.sentMs - this.#offsetMs;
+      if (confirmedMs > contact.confirmedMs) {
+        contact.backoff.reset();
+        contact.pingsFromMs = 0;
+      }
+      contact.confirmedMs = confirmedMs;
+      if (this.#isOffloaded && nowMs - confirmedMs > RENEW_MS) contact.pingsFromMs = nowMs + contact.backoff.next();
     }
-    this.#offloaded = [];
+    this.#isOffloaded = false;
   }
 
   #probe(member: string, sentMs: number): void {
@@ -144,7 +170,9 @@ export class LeaseProbes {
     const request = calls.request(member, SERVICE.probes, NO_BYTES, (outcome) => {
       cancel();
       contact.isProbing = false;
-      if (!(outcome instanceof Uint8Array) || this.#offloaded.length > 0) return;
+      if (!(outcome instanceof Uint8Array) || this.#isOffloaded) return;
+      // A later ping may have overtaken this probe.
+      if (sentMs + this.#offsetMs < contact.published.sentMs) return;
       contact.confirmedMs = sentMs;
       contact.published.sentMs = sentMs + this.#offsetMs;
       // If this confirmation has renewed the lease, the pending retry timer is no longer needed. Replanning replaces it

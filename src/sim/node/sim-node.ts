@@ -84,6 +84,8 @@ export class SimNode {
   readonly streams = new Set<{ readonly isAccepted: boolean; end(): void; destroy(): void; reset(): void }>();
   /** @internal True when a port proxy sits in front of the node, so that the streams it accepts come from the proxy. */
   isProxied = false;
+  /** @internal True when the node's socket renews and confirms leases, like the addon's. Set it before it hosts shards. */
+  hasLeaseOffload = false;
   /** @internal The number of active faults that make the node's address refuse streams. */
   refusals = 0;
   /** @internal The random generator for the node's attempts to rejoin. */

@@ -3,15 +3,15 @@ import type { NodeWorld, StreamJobs } from '../../driver/world.ts';
 import type { PacketCodec } from '../../kernels/contract.ts';
 import type { GossipEvent } from '../../protocol/base/types.ts';
 import type { Address } from '../../util/address.ts';
-import type { Step, Timeline } from '../time/timeline.ts';
+import type { Step } from '../time/timeline.ts';
+import { type LeaseNetwork, SimLeaseOffload } from './sim-lease-offload.ts';
 import type { SimNode } from './sim-node.ts';
 
 /** Duration of one pass of a node's event loop, ms. */
 const PASS_MS = 0.1;
 
 /** What all nodes of a simulation share. */
-export interface Outside {
-  readonly timeline: Timeline;
+export interface Outside extends LeaseNetwork {
   send(from: SimNode, to: Address, bytes: Uint8Array): void;
   connect(from: SimNode, to: Address, timeoutMs: number, done: Parameters<NodeWorld['connect']>[2]): void;
   onEvent(node: SimNode, event: GossipEvent): void;
@@ -54,6 +54,10 @@ export class SimWorld implements NodeWorld {
 
   get jobs(): StreamJobs {
     return localJobs(this, this.#codec);
+  }
+
+  get leaseOffload(): SimLeaseOffload | undefined {
+    return this.#node.hasLeaseOffload ? new SimLeaseOffload(this.#node, this.#outside) : undefined;
   }
 
   now(): number {

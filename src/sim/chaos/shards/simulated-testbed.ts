@@ -43,6 +43,8 @@ export class SimulatedHostTestbed<Program, Entry> implements HostTestbed<Program
     // and a cluster that finds the default writes its warnings to standard error. A copy is not recognized as the
     // default.
     node.logger = { ...silentLogger };
+    // Every third host lacks the addon, so that leases are renewed in both ways.
+    if (!isKnown) node.hasLeaseOffload = simulation.nodes.size % 3 !== 0;
     const cluster = simulation.cluster(name);
     // Join explicitly, because a restarted node knows only the seeds of its first start, which may be gone.
     if (isKnown && seeds.length > 0) while (!(await cluster.join(seeds).catch(() => 0))) await this.wait(500);
