@@ -23,12 +23,13 @@ import {
 } from './bridge/bridge.ts';
 import type { BroadcastOptions, Delivery } from './bridge/delivery.ts';
 import { broadcastOptions } from './bridge/delivery.ts';
-import { LANE, laneOf } from './bridge/event-rules.ts';
+import { LANE, laneOf, senderOf } from './bridge/event-rules.ts';
 import { type ClusterStats, withOwnStats } from './bridge/stats.ts';
 import { systemClock } from './bridge/system-clock.ts';
 import { Dispatch } from './events/dispatch.ts';
 import { EventBatcher } from './events/event-batcher.ts';
 import type { ClusterEvent, ClusterEventMap } from './events/events.ts';
+import { withFences } from './events/held-events.ts';
 import { logStart } from './events/log-lines.ts';
 import { type Logger, readableLogger, silentLogger, warn } from './events/logger.ts';
 import { perMessage, type TopicBatch } from './events/topic-batch.ts';
@@ -188,7 +189,12 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
       request: (...request) => void this.#requests.receive(...request),
     });
     this.#slices = new EventBatcher(
-      (event) => (event.type === 'published' ? this.#pubSub.deliverNext(event) : this.#dispatch.deliver(event)),
+      (event, lane) => {
+        const { held } = this.#dispatch;
+        if (!held.isEmpty && lane >= LANE.program) held.beforeMessage(senderOf(event), lane);
+        if (event.type === 'published') this.#pubSub.deliverNext(event);
+        else this.#dispatch.deliver(event);
+      },
       true,
       clock,
     );
@@ -695,6 +701,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
     this.#lookups.abort();
     await bridge.close();
     await this.#slices.finish();
+    this.#dispatch.held.flush();
     this.#dispatch.streams.close();
     this.#logger.info({ cluster: this.name }, 'cluster stopped');
   }
@@ -730,7 +737,12 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
 
   #sink(): RuntimeSink {
     return {
-      events: (events, taken) => this.#slices.push(perMessage(events), taken, laneOf(events)),
+      events: (events, taken) => {
+        const lane = laneOf(events);
+        const all =
+          lane === LANE.state ? withFences(events, this.#slices, [LINK_LANE, PUBLISH_LANE]) : perMessage(events);
+        this.#slices.push(all, taken, lane);
+      },
       peerLinks: (events) => this.#calls.receive(events),
       log: (level, fields, message, code) => {
         if (code) this.#warn(code, fields, message);

@@ -19,6 +19,8 @@ export type FeatureEvent =
   | { readonly kind: 'zone'; readonly zone: string; readonly isLost: boolean }
   /** Another member had declared this one dead. */
   | { readonly kind: 'rejoined' }
+  /** Fences that order the events about the member `from` after its messages in a lane (see HeldEvents). */
+  | { readonly kind: 'hold' | 'release'; readonly lane: number }
   | MapEvent;
 
 export type MapEvent =

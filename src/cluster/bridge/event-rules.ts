@@ -20,7 +20,7 @@ export interface EventRule {
    * - `merge`: the latest state of each subject is kept (MergedEvents).
    * - `drop`: the new event is dropped and counted. A dropped message with a topic leaves a gap.
    * - `refuse`: the engine tells the sender, before it accepts the message (ProgramQueue.accepts()).
-   * - `keep`: never dropped. Such events answer our own commands, or consecutive ones are merged.
+   * - `keep`: never dropped. Such events answer our own commands, follow a message, or are merged when consecutive.
    */
   readonly overflow: 'merge' | 'drop' | 'refuse' | 'keep';
 }
@@ -47,6 +47,7 @@ const RULES: Readonly<Record<Exclude<RuntimeEvent['type'], Consumed> | FeatureEv
   reachability: STATE,
   zone: STATE,
   rejoined: STATE,
+  hold: STATE,
   // Anti-entropy repairs the loss of a map's message, a request times out, and a real conflict is reported again.
   mapMessage: CONTROL,
   mapDiffers: CONTROL,
@@ -63,6 +64,7 @@ const RULES: Readonly<Record<Exclude<RuntimeEvent['type'], Consumed> | FeatureEv
   probe: MESSAGE,
   // A gap keeps its place among the messages, so that no older message follows it.
   gap: { lane: LANE.program, overflow: 'keep' },
+  release: { lane: LANE.program, overflow: 'keep' },
 };
 
 export function featureOf(event: RuntimeEvent | undefined): FeatureEvent | undefined {
@@ -82,4 +84,13 @@ export function laneOf(batch: readonly RuntimeEvent[]): Lane {
 
 export function gapEvent(reason: Extract<FeatureEvent, { kind: 'gap' }>['reason'], from = ''): GossipEvent {
   return { type: 'layer', layer: 'topics', from, payload: new Uint8Array(0), feature: { kind: 'gap', reason } };
+}
+
+export function fenceEvent(kind: 'hold' | 'release', from: string, lane: number): GossipEvent {
+  return { type: 'layer', layer: '', from, payload: new Uint8Array(0), feature: { kind, lane } };
+}
+
+/** The member that has sent a message; '' for any other event. */
+export function senderOf(event: object): string {
+  return 'from' in event ? (event.from as string) : '';
 }

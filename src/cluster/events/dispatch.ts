@@ -1,13 +1,14 @@
 import type { EventEmitter } from 'node:events';
-import type { GossipEvent, MemberInfo } from '../../protocol/base/types.ts';
+import type { GossipEvent, MemberEventName, MemberInfo } from '../../protocol/base/types.ts';
 import type { MapEvent } from '../../protocol/built-in.ts';
 import { formatAddress } from '../../util/address.ts';
 import type { RequestEvent, RequestLayer } from '../features/requests.ts';
 import type { Subscriptions } from '../features/topics.ts';
 import { checkEventNames } from '../input/mistakes.ts';
-import { toMember } from '../members/member.ts';
+import { type Member, toMember } from '../members/member.ts';
 import { EventStreams } from './event-streams.ts';
 import { CLUSTER_EVENTS, type ClusterEventMap, type LayerEvent, messageOf, publishProbe } from './events.ts';
+import { HeldEvents } from './held-events.ts';
 import { logConflict, logMember, logZone } from './log-lines.ts';
 import { type Logger, silentLogger } from './logger.ts';
 import { memberAt } from './member-at-event.ts';
@@ -35,6 +36,7 @@ type Emitter = EventEmitter<ClusterEventMap> & { readonly name: string };
 /** Turns the events of the engine into those of a Cluster: for its listeners, its iterators and its log. */
 export class Dispatch {
   readonly streams = new EventStreams();
+  readonly held = new HeldEvents();
   isReachable = true;
   readonly #cluster: Emitter;
   readonly #logger: Logger;
@@ -97,13 +99,17 @@ export class Dispatch {
         const isRecorded = this.#logger !== silentLogger || this.streams.areRead;
         if (!isRecorded && cluster.listenerCount(event.type) === 0) return;
         const member = toMember(memberAt(event.type, event.member), name);
-        if (isRecorded) {
-          logMember(this.#logger, name, event.type, member);
-          this.streams.publish(name, { type: event.type, member });
-        }
-        cluster.emit(event.type, member);
+        const { type } = event;
+        if (isRecorded) logMember(this.#logger, name, type, member);
+        if (this.held.isEmpty || !this.held.has(member.name)) this.#emit(type, member);
+        else this.held.add(member.name, { type, emit: () => this.#emit(type, member) });
       }
     }
+  }
+
+  #emit(type: MemberEventName, member: Member): void {
+    if (this.streams.areRead) this.streams.publish(this.#cluster.name, { type, member });
+    this.#cluster.emit(type, member);
   }
 
   #deliverOfLayer({ layer, from, payload, feature }: LayerEvent): void {
@@ -120,6 +126,12 @@ export class Dispatch {
         return;
       case 'gap':
         this.#receivers.subscriptions().deliverGap(feature.reason);
+        return;
+      case 'hold':
+        this.held.add(from, feature.lane);
+        return;
+      case 'release':
+        this.held.release(from, feature.lane);
         return;
       case 'progress':
         cluster.emit('progress', { from, done: feature.done, size: feature.size });

@@ -9,6 +9,7 @@ const SLICE_MS = 1;
 interface Batch<T> {
   readonly events: readonly T[];
   readonly taken: () => void;
+  readonly lane: number;
   /** The number of its events that were delivered. */
   at: number;
 }
@@ -20,7 +21,7 @@ interface Batch<T> {
  * The queues need no limit of their own: each source has a window, which `taken` opens again.
  */
 export class EventBatcher<T> {
-  readonly #deliver: (event: T) => void;
+  readonly #deliver: (event: T, lane: number) => void;
   readonly #clock: Pick<Clock, 'wallMs' | 'soon'>;
   readonly #lanes: Fifo<Batch<T>>[] = [];
   #current: Batch<T> | undefined;
@@ -35,7 +36,7 @@ export class EventBatcher<T> {
    * With `isHeld`, no event is delivered until release() is called. Slices are timed by the wall clock, because it is
    * read after each event and the monotonic clock is far slower.
    */
-  constructor(deliver: (event: T) => void, isHeld: boolean, clock: Pick<Clock, 'wallMs' | 'soon'>) {
+  constructor(deliver: (event: T, lane: number) => void, isHeld: boolean, clock: Pick<Clock, 'wallMs' | 'soon'>) {
     this.#deliver = deliver;
     this.#isHeld = isHeld;
     this.#clock = clock;
@@ -54,6 +55,12 @@ export class EventBatcher<T> {
     this.#scheduled = true;
     if (later) later(() => outsideRequests(this.#turn));
     else this.#soon(this.#turn);
+  }
+
+  /** The first event of each batch that waits in a lane. */
+  *heads(lane: number): Generator<T> {
+    const batches = this.#lanes[lane];
+    for (let i = 0; i < (batches?.size ?? 0); i++) yield batches?.at(i)?.events[0] as T;
   }
 
   release(): void {
@@ -77,7 +84,7 @@ export class EventBatcher<T> {
 
   #add(events: readonly T[], taken: () => void, lane: number): void {
     while (this.#lanes.length <= lane) this.#lanes.push(new Fifo());
-    this.#lanes[lane]?.push({ events, taken, at: 0 });
+    this.#lanes[lane]?.push({ events, taken, lane, at: 0 });
     this.#batches++;
   }
 
@@ -118,8 +125,9 @@ export class EventBatcher<T> {
    * being a loop body. When a join brings a burst of events, V8 then has to optimise only this small function.
    */
   readonly #deliverInTime = (event: T): boolean => {
-    (this.#current as Batch<T>).at++;
-    this.#deliver(event);
+    const batch = this.#current as Batch<T>;
+    batch.at++;
+    this.#deliver(event, batch.lane);
     return this.#clock.wallMs() < this.#endMs;
   };
 }

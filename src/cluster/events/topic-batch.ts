@@ -7,19 +7,19 @@ import type { Subscriptions } from '../features/topics.ts';
 /** A batch of broadcasts with topics. It is queued once for each message, so that a message needs no event of its own. */
 export class TopicBatch {
   readonly type = 'topicBatch';
-  readonly #from: string;
+  readonly from: string;
   readonly #batch: Uint8Array;
   #at = 0;
 
   constructor(from: string, batch: Uint8Array) {
-    this.#from = from;
+    this.from = from;
     this.#batch = batch;
   }
 
   deliverNext(subscriptions: Subscriptions): void {
     const start = this.#at + BATCH_ENTRY_BYTES;
     this.#at = endOfEntry(this.#batch, this.#at);
-    subscriptions.deliver(this.#from, 'broadcast', this.#batch, start, this.#at);
+    subscriptions.deliver(this.from, 'broadcast', this.#batch, start, this.#at);
   }
 }
 

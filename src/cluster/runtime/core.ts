@@ -5,7 +5,7 @@ import type { GossipEvent, RowEventName } from '../../protocol/base/types.ts';
 import { Keyring } from '../../wire/keyring.ts';
 import type { RuntimeSink } from '../bridge/bridge.ts';
 import type { ChangeLog, RuntimeEvent, Wanted } from '../bridge/change-log.ts';
-import { gapEvent } from '../bridge/event-rules.ts';
+import { fenceEvent, gapEvent, LANE } from '../bridge/event-rules.ts';
 import { type ClusterStats, statsOfEngine } from '../bridge/stats.ts';
 import { Absences } from './absences.ts';
 import { type CommandDriver, CommandRunner } from './command-runner.ts';
@@ -107,6 +107,8 @@ export class RuntimeCore {
 
   #follow(event: GossipEvent): void {
     this.#parts.rejoiner.onEvent(event);
+    if (event.type === 'dead' || event.type === 'leave')
+      this.#events.push(fenceEvent('hold', event.member.name, LANE.program));
     const reason = this.#absences.gapOf(event);
     if (reason && this.#watchesGaps) this.#events.push(gapEvent(reason));
   }

@@ -4,7 +4,7 @@ import { assert } from '../../util/assert.ts';
 import { Fifo } from '../../util/fifo.ts';
 import { countEntries } from '../../wire/batch.ts';
 import { eventsOfRun, RUN_CHANGES, type RuntimeEvent } from '../bridge/change-log.ts';
-import { featureOf, gapEvent, LANE, ruleOf } from '../bridge/event-rules.ts';
+import { featureOf, fenceEvent, gapEvent, LANE, ruleOf, senderOf } from '../bridge/event-rules.ts';
 import { MergedEvents } from './merge-events.ts';
 
 /** Maximum number of events, and of payload bytes, in one batch. A single event may be larger. */
@@ -83,6 +83,8 @@ export class EventOutbox implements ProgramQueue {
    * The payloads for which reserve() has already claimed room under the limits. Their events follow later in this turn.
    */
   readonly #reserved = new Set<Uint8Array>();
+  /** The last message of each sender that the program has not taken, unless a `release` follows it already. */
+  readonly #lastMessages = new Map<string, RuntimeEvent>();
   #mergedCount = 0;
   /** The number of messages that were dropped or refused. */
   dropped = 0;
@@ -103,7 +105,12 @@ export class EventOutbox implements ProgramQueue {
   }
 
   push(events: readonly RuntimeEvent[]): void {
-    for (const event of events) this.#add(event);
+    const { waiting } = this.#program;
+    for (const event of events) {
+      if (featureOf(event)?.kind === 'hold') this.#addFence(event);
+      else this.#add(event);
+      if (waiting.size > 0 && waiting.at(waiting.size - 1) === event) this.#lastMessages.set(senderOf(event), event);
+    }
     this.#hand();
   }
 
@@ -139,6 +146,18 @@ export class EventOutbox implements ProgramQueue {
     }
   }
 
+  /** A `hold` is needed only while messages of its member wait. Among merged events it would have no place. */
+  #addFence(hold: RuntimeEvent): void {
+    if (!this.#merged.isEmpty || !this.#lastMessages.delete(senderOf(hold))) return;
+    enqueue(this.#state, hold);
+    this.#add(fenceEvent('release', senderOf(hold), LANE.program));
+  }
+
+  #forget(taken: readonly RuntimeEvent[]): void {
+    for (const event of taken)
+      if (this.#lastMessages.get(senderOf(event)) === event) this.#lastMessages.delete(senderOf(event));
+  }
+
   #addState(event: RuntimeEvent): void {
     if (this.#merged.isEmpty && this.#state.events + sizeOf(event) <= this.#limits.memberEvents) {
       enqueue(this.#state, event);
@@ -164,6 +183,7 @@ export class EventOutbox implements ProgramQueue {
         this.#send(batch, () => {
           assert(lane.untaken-- > 0, 'a batch is taken once');
           count(lane, -events, -bytes);
+          if (lane === this.#program) this.#forget(batch);
           this.#hand();
         });
       }
