@@ -35,7 +35,7 @@ export class ZoneLink {
   /** The last round trip, ms; undefined before the first one. */
   roundTripMs: number | undefined;
   /** When we last heard from the zone ourselves. `#confirmedMs` is when another relay last reported hearing from it. */
-  heardMs: number;
+  heardMs = Number.NEGATIVE_INFINITY;
   #confirmedMs: number;
   /**
    * A counter that is incremented whenever reachability changes. An odd value means that the zone cannot be reached.
@@ -58,7 +58,6 @@ export class ZoneLink {
   #hurriedUntilMs = Number.NEGATIVE_INFINITY;
 
   constructor(nowMs: number) {
-    this.heardMs = nowMs;
     this.#confirmedMs = nowMs;
     this.#equalMs = nowMs;
   }

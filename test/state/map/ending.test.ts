@@ -162,6 +162,27 @@ describe('a lost zone', () => {
     }
     expect(listed).toEqual([true, true, false]);
   });
+
+  it(
+    'stays lost while the other zone restarts its members under their names, and is dead after an hour',
+    LONG,
+    async () => {
+      const names = ['rome-0', 'rome-1', 'rome-2'];
+      const { sim } = await programs([...names, 'oslo-0']);
+      sim.crash('oslo-0');
+      await sim.runAsync(40 * 60_000);
+      const returns = [];
+      for (const name of names) {
+        await sim.cluster(name).leave();
+        sim.restart(name);
+        sim.cluster(name).on('zoneReachable', (zone) => returns.push(zone));
+        await sim.cluster(name).join(names.filter((other) => other !== name));
+        await sim.runAsync(5000);
+      }
+      await sim.runAsync(21 * 60_000);
+      expect([returns, names.map((name) => sim.cluster(name).members().length)]).toEqual([[], [3, 3, 3]]);
+    },
+  );
 });
 
 it('a member of this release is not reported as old when the engine has lost its layers', async () => {
