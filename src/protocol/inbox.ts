@@ -198,7 +198,10 @@ export class Inbox {
       hasAlive ||= hasAliveMessage;
       hasUpdates ||= hasAliveMessage || accuses;
       if (!this.#parts.gate.isOpen) this.#parts.gate.filter(codec, first, own);
-      if (hasAliveMessage) this.#parts.validation.screen(nowMs, this.#froms[packet] as Address, codec, first, own);
+      if (hasAliveMessage) {
+        this.#parts.validation.screen(nowMs, this.#froms[packet] as Address, codec, first, own);
+        this.#parts.membership.ended.screen(nowMs, this.#froms[packet] as Address, codec, first, own);
+      }
       if (accuses)
         this.#parts.membership.accusations.screenPacket(nowMs, this.#froms[packet] as Address, codec, first, own);
     }

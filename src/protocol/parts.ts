@@ -37,6 +37,7 @@ import { GOSSIP_ONLY, ROUTE, URGENCY } from './gossip/urgent-path.ts';
 import { Inbox } from './inbox.ts';
 import { BroadcastDelivery } from './layer-runner/broadcast-delivery.ts';
 import { type LayerCarrier, Layers } from './layer-runner/layers.ts';
+import { EndedProcesses } from './membership/ended-processes.ts';
 import { FastMergedChanges } from './membership/fast-merged-changes.ts';
 import { MemberEvents } from './membership/member-events.ts';
 import { Membership, type TableWatcher } from './membership/membership.ts';
@@ -258,7 +259,7 @@ export function makeParts(config: EngineConfig, kernels: EngineKernels, emit: (e
       commands.onMemberChange();
     },
     beforeBulkChange: forgetPlaces,
-    onRefuted: (nowMs) => noteRefutation(nowMs, probing, ring),
+    onRefuted: (nowMs, accuser) => noteRefutation(nowMs, accuser, probing, ring),
   };
   membership.watch(watcher);
   const fastMerged = new FastMergedChanges({ context, updates, urgent, events, suspicions, watcher });
@@ -269,6 +270,7 @@ export function makeParts(config: EngineConfig, kernels: EngineKernels, emit: (e
     if (unverified.isFlooded && stats.refusedByMembersMax > 0) pushPull.planRepairExchanges(timers.nowMs, MISSED_MS);
   });
   const validation = new AddressValidation(context, membership, outbox, sequences);
+  membership.ended = new EndedProcesses(context, outbox, (...held) => validation.ask(...held));
   const inbox = new Inbox({
     context,
     pauses,

@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest';
 import { Simulation } from '../../src/sim/index.ts';
+import { STATUS } from '../../src/wire/constants.ts';
 import { SWEEP, seedsTo, sweep } from '../helpers/sweep.ts';
 
 /** Returns the members that the majority loses when three of them are paused just as a partition heals. */
@@ -37,4 +38,17 @@ it.each([
   const all = seedsTo(98).map((i) => 959 + 41 * i);
   const durations = sweep([1082, 1287, 1697, 1738, 2435], all);
   expect(durations.flatMap((ms) => lossesAfter(ms, count, havePaused))).toEqual([]);
+});
+
+// Guarantee member-2
+it.each([1, 5, 8])('the accusations of a deaf member do not renew the allowance for its pauses (seed %i)', (seed) => {
+  const sim = new Simulation({ seed, history: 0 });
+  const { name } = sim.addNodes(3)[seed % 3];
+  sim.acquaint();
+  sim.run(3000);
+  sim.pause(name, 3000);
+  sim.run(33_000 + 37 * seed);
+  sim.rule(({ to }) => (to === name ? 'drop' : undefined));
+  const isKnown = () => sim.up.every((node) => node.name === name || node.member(name).status === STATUS.dead);
+  expect(sim.until(isKnown, 20_000)).toBeLessThan(7700);
 });

@@ -34,6 +34,7 @@ export function noteAck(nowMs: number, { port, slot, startMs, isSameProcess }: P
 /** Called when we have refuted an accusation. Its arrival shows that any partition around us is over. */
 export function noteRefutation(
   nowMs: number,
+  accuser: string,
   { context, suspicions }: ProbeParts,
   ring: { watchAt(nowMs: number): void },
 ): void {
@@ -42,6 +43,6 @@ export function noteRefutation(
   // because a partition may have left us with the worst score, at which the ring would wait seconds for a heartbeat.
   awareness.apply(self.isFast ? 1 - awareness.score : 1);
   if (!self.isFast) return;
-  suspicions.checkAll(nowMs);
+  suspicions.checkAll(nowMs, accuser);
   ring.watchAt(nowMs);
 }

@@ -1,5 +1,5 @@
 import { assert } from '../../util/assert.ts';
-import { EVIDENCE, MESSAGE } from '../../wire/constants.ts';
+import { EVIDENCE, MESSAGE, STATUS } from '../../wire/constants.ts';
 import { suspicionTimeoutMs } from '../base/math.ts';
 import { RecentCount } from '../base/recent-count.ts';
 import { LONG_AGO_MS, TIMER, type Timer } from '../base/timers.ts';
@@ -25,8 +25,10 @@ const RETURNS_MIN = 3;
 
 /** Runs the suspicions of an engine through the stages of SUSPICION (protocol §12). */
 export class Suspicions implements SuspicionTimers {
-  /** The time of the last sign that we were cut off: an accusation against us, or a silence that was no failure. */
+  /** The time of the last sign that we were cut off: a silence that was no failure, or an accusation against us. */
   cutOffMs = LONG_AGO_MS;
+  /** The latest accusation is kept apart. It does not excuse its own sender, since a deaf member accuses everybody. */
+  #accused = { byName: '', atMs: LONG_AGO_MS };
   readonly #context: Context;
   readonly #investigations: Investigations;
   readonly #membership: Membership;
@@ -82,18 +84,19 @@ export class Suspicions implements SuspicionTimers {
     assert(this.#next === undefined, 'accusing a living member at its incarnation starts a suspicion');
   }
 
-  onRefutation(nowMs: number, wasDead: boolean): void {
+  onRefutation(nowMs: number, prevStatus: number): void {
     this.#checks.answerMs = nowMs;
-    this.cutOffMs = nowMs;
-    if (!wasDead) return;
+    if (prevStatus !== STATUS.alive) this.cutOffMs = nowMs;
+    if (prevStatus !== STATUS.dead) return;
     this.#returns.note(nowMs);
     if (this.#returns.isMany(nowMs, this.#context.scope.memberCount, RETURNS_MIN))
       this.#dampedUntilMs = nowMs + DAMPED_MS;
   }
 
   /** Checks all suspects again. We may have been cut off ourselves, so they get another chance to refute. */
-  checkAll(nowMs: number): void {
-    this.cutOffMs = nowMs;
+  checkAll(nowMs: number, accuser: string): void {
+    if (accuser !== this.#accused.byName) this.cutOffMs = Math.max(this.cutOffMs, this.#accused.atMs);
+    this.#accused = { byName: accuser, atMs: nowMs };
     for (const running of this.#investigations.all('suspicion')) this.#check(nowMs, running);
   }
 
@@ -209,13 +212,15 @@ export class Suspicions implements SuspicionTimers {
 
   /** Returns by how many ms a suspicion is extended after its timer has fired (protocol §12.3). */
   #deferralMs(nowMs: number, lateMs: number, running: RunningSuspicion): number {
-    const { config } = this.#context;
+    const { config, members } = this.#context;
     let waitMs = 0;
     if (this.#mayHaveUnread(lateMs, running)) waitMs = config.probeTimeoutMs;
     else if (this.#awaitsVotes(nowMs, lateMs, running)) waitMs = Math.max(1, config.ringTimeoutMs >> 1);
     // The time for which we were cut off does not count towards the pauses that the suspect has announced. That time ends
     // with the suspicion's normal duration at the latest, or further signs could defer the suspicion for ever.
-    const sinceMs = Math.min(this.cutOffMs, running.suspicion.startMs + config.fastSuspicionMs);
+    const { byName, atMs } = this.#accused;
+    const cutOffMs = byName === members.name(running.slot) ? this.cutOffMs : Math.max(this.cutOffMs, atMs);
+    const sinceMs = Math.min(cutOffMs, running.suspicion.startMs + config.fastSuspicionMs);
     const pauseMs = sinceMs + announcedPauseMs(this.#context, running.slot) - nowMs;
     return Math.max(waitMs, pauseMs, running.poll?.indirectAckMs ?? 0);
   }

@@ -21,7 +21,7 @@ export interface SuspicionTimers {
    */
   confirm(nowMs: number, slot: number, accuser: string): boolean;
   end(slot: number): Suspicion | undefined;
-  onRefutation(nowMs: number, wasDead: boolean): void;
+  onRefutation(nowMs: number, prevStatus: number): void;
 }
 
 /**

@@ -71,7 +71,7 @@ export class FastMergedChanges {
     const { flags, prevStatus, slot } = entry;
     const urgency = isGone(prevStatus) ? URGENCY.joinPassedOn : URGENCY.passedOn;
     updates.forwardEntry(entry, urgent.covers(slot) ? urgency : URGENCY.none);
-    if (isRefutation(flags)) suspicions.onRefutation(nowMs, prevStatus === STATUS.dead);
+    if (isRefutation(flags)) suspicions.onRefutation(nowMs, prevStatus);
     events.onAlive(entry);
     watcher.onChange(nowMs, slot);
   }

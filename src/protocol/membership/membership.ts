@@ -14,10 +14,11 @@ import { addPacket } from '../table/codec-fields.ts';
 import type { Context } from '../table/context.ts';
 import { BURST } from '../table/join-burst.ts';
 import { forgetExtensions, RecordView } from '../table/record-view.ts';
-import { hasGoneMembers, listedChanges, neededSpace, ownIncarnation } from '../table/table-fields.ts';
+import { hasGoneMembers, listedChanges, mayReap, neededSpace, ownIncarnation } from '../table/table-fields.ts';
 import { growTable, reserveTable } from '../table/table-growth.ts';
 import { type Cause, isBulk, isStream, JOIN_URGENCY, OWN, RECEIVED, SOURCE } from './cause.ts';
 import type { AccusationScreen, SuspicionTimers } from './detector-port.ts';
+import type { EndedProcesses } from './ended-processes.ts';
 import { isGone, isRefutation, isRestart, type MemberEvents } from './member-events.ts';
 import { INCARNATION_MAX, NameConflicts } from './name-conflicts.ts';
 
@@ -39,7 +40,7 @@ export interface TableWatcher {
    */
   beforeBulkChange(): void;
   /** Called when we have refuted an accusation. Its arrival shows that other members can reach us again. */
-  onRefuted(nowMs: number): void;
+  onRefuted(nowMs: number, accuser: string): void;
 }
 
 /**
@@ -52,6 +53,8 @@ export class Membership {
   /** `accusations` and `suspicions` are injected by the failure detector after construction. */
   accusations!: AccusationScreen;
   suspicions!: SuspicionTimers;
+  /** Also injected, because it applies updates through this class. */
+  ended!: EndedProcesses;
   /**
    * The slots of the members that the last merge() added and that we need not announce, because they came from a bulk
    * source (see isBulk()). There is one array for each sequence of consecutive joins.
@@ -325,12 +328,15 @@ export class Membership {
 
   /** Returns the next slot of the probe list. At the end of the list, the table removes old dead members. */
   #nextInRound(nowMs: number): number {
-    const { config, kernels, suspicionLog, updateMemory } = this.#context;
+    const { config, kernels, members, suspicionLog, updateMemory } = this.#context;
+    const keptMs = Math.max(config.gossipToTheDeadMs, config.keepGoneMs);
     if (hasGoneMembers(kernels.table)) {
       suspicionLog.keepNames();
       updateMemory.keepNames();
+      if (mayReap(kernels.table, (slot) => !members.isSelf(slot) && !isGone(members.status(slot))))
+        this.ended.remember(nowMs - keptMs);
     }
-    return kernels.table.nextProbe(nowMs, Math.max(config.gossipToTheDeadMs, config.keepGoneMs));
+    return kernels.table.nextProbe(nowMs, keptMs);
   }
 
   /**
@@ -439,7 +445,7 @@ export class Membership {
         else if (record !== undefined) updates.forwardAlive(record, slot, incarnation, urgency, change);
         if (prevStatus === STATUS.suspect)
           suspicionLog.ended(nowMs, slot, ended, isRestart(flags) ? 'failed' : 'answered');
-        if (isRefutation(flags)) this.suspicions.onRefutation(nowMs, prevStatus === STATUS.dead);
+        if (isRefutation(flags)) this.suspicions.onRefutation(nowMs, prevStatus);
         this.#events.onAlive(change);
         break;
       case CHANGE_KIND.suspect: {
@@ -477,7 +483,7 @@ export class Membership {
         // to us. Do not refute it now, because the refutation would overtake that update.
         if (this.#isReturning) break;
         stats.refutations++;
-        this.#watcher.onRefuted(nowMs);
+        this.#watcher.onRefuted(nowMs, this.#accuserName(record, slot));
         updates.announceSelf(urgency);
         this.#events.onRevised(slot);
         this.#answerAccuser(this.#accuser(record, slot));

@@ -50,6 +50,7 @@ interface Candidate {
   /** The first and the latest alive message about the newcomer. */
   readonly updates: Uint8Array[];
   isThere: boolean;
+  readonly onSilence: (() => void) | undefined;
 }
 
 /**
@@ -109,7 +110,7 @@ export class AddressValidation {
       if (!isUnverified && members.slotAt(from) >= 0) return;
       isUnverified = true;
       record.refuse();
-      if (left > 0 && !isListed && this.#ask(nowMs, record)) left--;
+      if (left > 0 && !isListed && this.ask(nowMs, record)) left--;
       else this.#context.stats.newcomersRefused++;
     }
   }
@@ -136,8 +137,10 @@ export class AddressValidation {
     this.#asked.delete(seqNo);
     this.#addresses.delete(formatAddress(candidate.to));
     this.#sequences.release(seqNo);
-    if (!candidate.isThere) this.#context.stats.newcomersRefused++;
-    else for (const update of candidate.updates) this.#membership.learn(nowMs, update);
+    if (!candidate.isThere) {
+      this.#context.stats.newcomersRefused++;
+      candidate.onSilence?.();
+    } else for (const update of candidate.updates) this.#membership.learn(nowMs, update);
   }
 
   /** True when this alive message would make us send packets to an address where no member was until now. */
@@ -154,7 +157,7 @@ export class AddressValidation {
    * Holds back the update, and pings the newcomer unless its validation is already running. Returns false when too many
    * validations are running, or a newcomer with another name has the same address.
    */
-  #ask(nowMs: number, record: RecordView): boolean {
+  ask(nowMs: number, record: RecordView, onSilence?: () => void): boolean {
     const { config, self, timers } = this.#context;
     const to = record.address(config.address.port);
     const address = formatAddress(to);
@@ -185,6 +188,7 @@ export class AddressValidation {
       name: record.name.slice(),
       updates: [update],
       isThere: false,
+      onSilence,
       pingsLeft: VALIDATION_PINGS,
     };
     this.#asked.set(seqNo, candidate);

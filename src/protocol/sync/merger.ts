@@ -235,6 +235,7 @@ export class Merger {
   #apply(nowMs: number, { left, source }: Job, nodes: number): number {
     const { stateCodec } = this.#context.kernels;
     this.#gate.filter(stateCodec, 0, nodes);
+    this.#membership.ended.screen(nowMs, -1, stateCodec, 0, nodes);
     this.#membership.accusations.screenStates(nowMs, -1, stateCodec, 0, nodes);
     const changes = this.#membership.merge(nowMs, stateCodec, 0, nodes, 0, source, left);
     return nodes * NODE_POINTS + changes * CHANGE_POINTS + this.#membership.listedCount * LISTED_POINTS;

@@ -152,6 +152,7 @@ export class SyncRows {
       }
       const count = Math.min(MERGE_ROWS, rows - first);
       this.#gate.filter(codec, first, count);
+      this.#membership.ended.screen(timers.nowMs, from, codec, first, count);
       this.#membership.accusations.screenStates(timers.nowMs, from, codec, first, count);
       const following = total - heard.length - count;
       changes += this.#membership.merge(timers.nowMs, codec, first, count, 0, source, following) + count * ROW_CHANGES;

@@ -75,3 +75,10 @@ export function watchRow(table: MemberTable, role: 'successor' | 'predecessor' |
 export function hasGoneMembers({ u32 }: MemberTable): boolean {
   return u32[TABLE.deadCount >>> 2] !== 0 || u32[TABLE.leftCount >>> 2] !== 0;
 }
+
+/** False when the next call of nextProbe() cannot reach the end of the probe list, where it reaps. */
+export function mayReap({ u32, orderOffset }: MemberTable, isProbed: (slot: number) => boolean): boolean {
+  for (let i = u32[TABLE.probeIndex >>> 2] as number; i < (u32[HEADER.live >>> 2] as number); i++)
+    if (isProbed(u32[(orderOffset >>> 2) + i] as number)) return false;
+  return true;
+}
