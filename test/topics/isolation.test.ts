@@ -260,9 +260,16 @@ describe('broadcasts in parts', () => {
     expect([victim.ids, victim.gaps]).toEqual([range(4), []]);
   });
 
-  it('are dropped whole for a member that is 16 MiB behind', LONG, async () => {
+  it('reach a member that is 16 MiB behind, if their sender waits for the reports', LONG, async () => {
     const { victim, send } = await troubled(3, slowLink);
-    expect(await send(3, 9_000_000)).toEqual([2, 2, 1]);
+    expect(await send(3, 9_000_000)).toEqual([2, 2, 2]);
+    expect([victim.ids, victim.gaps]).toEqual([[0, 1, 2], []]);
+  });
+
+  it('without a report are dropped whole for a member that is 16 MiB behind', LONG, async () => {
+    const { sim, victim, send } = await troubled(3, slowLink);
+    await send(3, 9_000_000, { ack: false });
+    await sim.runAsync(300_000);
     expect([victim.ids, victim.gaps.includes('loss')]).toEqual([[0, 1], true]);
   });
 });

@@ -228,7 +228,7 @@ export class Outgoing {
       if (sent === total) this.#port.uploaded(idOf(this.#bootId ?? 0, firstCount), data);
       this.stragglers ??= this.#newStragglers();
       const message = { id: this.#nextId(), data: part, wantsReport: true, isPart: true, place };
-      this.stragglers.send(message, sent === 1, onPartDone);
+      this.stragglers.send(message, { isFirst: sent === 1, isAwaited: parcel.wantsReport }, onPartDone);
       return sent === total;
     };
   }

@@ -9,6 +9,14 @@ import { PARTS_MAX, SILENT_MS, StreamWindow } from './windows.ts';
 
 /** A straggler that is further behind than this misses the next message, bytes. */
 export const STRAGGLER_BYTES_MAX = MESSAGE_BYTES_MAX;
+/** The same for a message whose sender waits for its report, and so for this member too. */
+export const AWAITED_BYTES_MAX = 16 * MESSAGE_BYTES_MAX;
+
+/** Where a part stands in its message, and whether the sender wants that message's report. */
+export interface PartRole {
+  readonly isFirst: boolean;
+  readonly isAwaited: boolean;
+}
 
 /** Sends the parts of our long messages to one slow member, which their trees leave out, at that member's own pace. */
 export class StragglerQueue {
@@ -46,8 +54,8 @@ export class StragglerQueue {
   }
 
   /** Calls `done` when the member has the part, or will not get it. Overflow drops whole messages. */
-  add(part: TreeMessage, isFirst: boolean, done: () => void): void {
-    if (isFirst) this.#isDropping = this.#bytes > STRAGGLER_BYTES_MAX;
+  add(part: TreeMessage, { isFirst, isAwaited }: PartRole, done: () => void): void {
+    if (isFirst) this.#isDropping = this.#bytes > (isAwaited ? AWAITED_BYTES_MAX : STRAGGLER_BYTES_MAX);
     if (this.#isDropping) this.#drop(done);
     else {
       this.#waiting.push({ part, done });

@@ -2,7 +2,7 @@ import type { MemberRef } from '../../protocol/layer.ts';
 import type { Forwarder, ForwarderParts } from './forwarder.ts';
 import { type OwnMessage, ownMessage, SKIPPED_MAX } from './message.ts';
 import { StragglerPolls, type StragglerPollsPort } from './straggler-polls.ts';
-import { StragglerQueue } from './straggler-queue.ts';
+import { type PartRole, StragglerQueue } from './straggler-queue.ts';
 
 export interface StragglersPort extends Pick<StragglerPollsPort, 'poll'> {
   nowMs(): number;
@@ -41,7 +41,7 @@ export class Stragglers {
   }
 
   /** Calls `done` when every member has the part or is given up. */
-  send(part: OwnMessage, isFirst: boolean, done: () => void): void {
+  send(part: OwnMessage, role: PartRole, done: () => void): void {
     const queues = [...this.#queues.values()];
     let left = 1 + queues.length;
     const countDown = (): void => void (--left === 0 && done());
@@ -56,7 +56,7 @@ export class Stragglers {
       this.#releases.set(part.id, release);
       this.#polls.watch(this.#port.nowMs(), part.id);
     }
-    for (const queue of queues) queue.add(ownMessage(part, this.#parts.port.self.name), isFirst, countDown);
+    for (const queue of queues) queue.add(ownMessage(part, this.#parts.port.self.name), role, countDown);
   }
 
   proceed(nowMs: number): void {
