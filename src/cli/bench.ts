@@ -37,7 +37,7 @@ export function benchCommand(): Command {
       'Compares the addon with TypeScript in about a minute: each kernel, and then a load test, in alternating rounds.\nExits with 1 when the results of the kernels differ.',
     )
     .argument('[filter]', 'only cases whose "suite/name" contains this text', knownFilter)
-    .option('--cases', 'print each case, as with a filter')
+    .option('--cases', 'print each case, as with a filter or a pipe')
     .option('--json', 'print the results as JSON, and the progress on standard error')
     .option('--html <file>', 'draw the ratios in this file', outputFile)
     .option('--round-ms <ms>', `time per backend in each of ${ROUNDS} rounds`, integer(0, 1000), 15)
@@ -102,7 +102,8 @@ async function run(filter: string, flags: BenchFlags): Promise<void> {
 async function measureKernels(filter: string, backends: readonly Backend[], flags: BenchFlags): Promise<CaseResult[]> {
   const cases = casesWith(filter);
   const hasNative = backends.length > 1;
-  const showsCases = !flags.json && (flags.cases || filter !== '' || !hasNative);
+  // Only a terminal gets the summary alone, because a script may read the cases.
+  const showsCases = !flags.json && (flags.cases || !process.stdout.isTTY || filter !== '' || !hasNative);
   const nameWidth =
     Math.max(...cases.map(({ test }) => test.name.length)) + `  ${cases.length}/${cases.length} `.length;
   const row = (name: string, native: string, js: string, ratio: string): string =>
