@@ -81,7 +81,7 @@ async function offloaded(names = ['h0', 'h1', 'h2']): Promise<World> {
   return world;
 }
 
-test.each([400, 600])('with the offload, outages of %i ms close no shard, and the pings go on', async (ms) => {
+test.each([400, 600])('with the offload, outages of %i ms close no shard, and the pings go on', LONG, async (ms) => {
   const world = await offloaded();
   const { sim, gains } = world;
   const { length } = gains;

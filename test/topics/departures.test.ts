@@ -28,8 +28,8 @@ async function chatter(sim, senders, send) {
   }
 }
 
-// Guarantee topic-5
 describe.each(Object.entries(SENDS))('messages by %s', (_, send) => {
+  // Guarantee topic-5
   it('reach a busy program before the end of their sender, and after its return', async () => {
     const { sim, clusters } = await scene(5);
     const [busy, ...senders] = clusters;
@@ -48,7 +48,7 @@ describe.each(Object.entries(SENDS))('messages by %s', (_, send) => {
   });
 });
 
-// Guarantees topic-3 and topic-5
+// Guarantee topic-3
 it.each([
   ['broadcast', SENDS.topic],
   ['publish', (cluster) => cluster.publish('t', 'x')],

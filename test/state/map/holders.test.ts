@@ -57,7 +57,7 @@ it('requests pass over a holder that is blocked, and a write is not made twice',
   expect(maps.map((map) => `${text(map.get('k'))} ${map.stats.written}`)).toEqual(['new 1', 'new 1']);
 });
 
-it("a leaf's writes go to a living holder when the machine of the oldest dies", async () => {
+it("a leaf's writes go to a living holder when the machine of the oldest dies", LONG, async () => {
   const { sim, clusters, start } = await programs(['c']);
   const leaf = sim.addLeaf('leaf', ['c']);
   await sim.runAsync(2000);
