@@ -191,10 +191,12 @@ export class MapHolders {
     const { isHeld, isLate, wallMs, code, message } = head;
     const writes = isWrite(pending.request) ? this.#writes.get(pending.request.map) : undefined;
     if (Number.isSafeInteger(wallMs)) this.#aheadMs.set(from, (wallMs as number) - this.#clock.wallMs());
-    if (isHeld === true) pending.settle(bytes.slice());
-    else if (isHeld !== false)
-      pending.settle(new HearsayError(ERROR_CODES.find((one) => one === code) ?? 'ERR_LAYER_FAILED', `${message}`));
-    else if (writes) writes.noteRefusal(this.#clock.now(), pending, isLate === true);
+    if (isHeld !== false) {
+      const known = ERROR_CODES.find((one) => one === code) ?? 'ERR_LAYER_FAILED';
+      const outcome = isHeld === true ? bytes.slice() : new HearsayError(known, `${message}`);
+      if (writes) writes.noteAnswer(pending, () => pending.settle(outcome));
+      else pending.settle(outcome);
+    } else if (writes) writes.noteRefusal(this.#clock.now(), pending, isLate === true);
     else this.#advance(pending);
     // Late writes are sent again at the next check.
     if (isLate !== true) writes?.advance(this.#clock.now());

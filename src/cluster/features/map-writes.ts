@@ -33,6 +33,8 @@ export class MapWrites<T extends Write> {
   readonly #writes = new Set<T>();
   /** The unanswered writes of the batch. */
   #batch = new Set<T>();
+  /** The answers that have overtaken that of an earlier write. */
+  readonly #answers = new Map<T, () => void>();
   /** The reads that wait for the answer to a write. */
   readonly #followers = new Map<T, T[]>();
   #last: T | undefined;
@@ -73,9 +75,20 @@ export class MapWrites<T extends Write> {
 
   delete(write: T): void {
     this.#writes.delete(write);
-    if (this.#batch.delete(write)) this.#tries = 0;
+    this.#batch.delete(write);
     for (const read of this.#followers.get(write) ?? []) this.#port.release(read);
     this.#followers.delete(write);
+  }
+
+  /** Settles the writes in order: if an earlier one has to be repeated, so have those after it. `settle` calls delete(). */
+  noteAnswer(write: T, settle: () => void): void {
+    this.#batch.delete(write);
+    this.#answers.set(write, settle);
+    for (const next of this.#writes) {
+      if (!this.#answers.has(next)) return;
+      this.#tries = 0;
+      this.#answers.get(next)?.();
+    }
   }
 
   /** Notes that the holder has not made this write, because it came late or because the map is not there. */
@@ -103,6 +116,7 @@ export class MapWrites<T extends Write> {
     this.#wasLate = false;
     this.#mayRepeat = this.#port.takesBatches(holder);
     this.#batch = new Set(writes);
+    this.#answers.clear();
     this.#deadlineMs = nowMs + limitMs;
     this.#port.send(holder, writes, limitMs);
   }

@@ -100,6 +100,24 @@ it.each([
   expect((await Promise.all([write('p'), write('q'), read(clusters[2], 'm', 'k')]))[2]).toBe('q');
 });
 
+it('a write whose answer is lost does not overwrite the next one when it is repeated', async () => {
+  const { sim, clusters } = await programs(['a', 'b']);
+  const map = clusters[0].map('m');
+  const write = (value) => clusters[1].requestMap({ do: 'set', map: 'm', key: 'k' }, bytesOf(value));
+  await write('0');
+  const { driver } = sim.node('b').maps;
+  const { onRemote } = driver;
+  // The first write travels alone, and the others in one batch.
+  let firstId: number | undefined;
+  driver.onRemote = (from, body) => {
+    const { id } = parseMixed(body).head;
+    firstId ??= id;
+    return id === firstId + 3 || onRemote(from, body);
+  };
+  await Promise.all(['1', '2', '3'].map(write));
+  expect([text(map.get('k')), map.stats.written]).toEqual(['3', 6]);
+});
+
 it('a malformed request is refused whole', async () => {
   const { sim, clusters } = await programs(['a', 'b']);
   const map = clusters[0].map('m');
