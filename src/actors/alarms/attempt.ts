@@ -119,7 +119,7 @@ export class AlarmAttempt {
     };
     // If that commit fails, so does the session, and with it this attempt.
     this.#running = { crashes, unblame: () => commit(failures).catch(() => undefined) };
-    await commit(suspects.enter(this.#running) ? blamed : failures);
+    await commit(suspects.enter(this.#running, this.#alarms?.isInBurst === true) ? blamed : failures);
     // Wait for at most one more round trip, because the other alarm's row may be locked.
     if (suspects.unblaming) await Promise.race([suspects.unblaming, session.confirm()]);
   }

@@ -89,6 +89,11 @@ export class ShardAlarms {
     this.#timers.set(key, { dueAt, cancel: clock.after(Math.max(1, dueAt - wallMs()), fire) });
   }
 
+  /** True while the host runs several alarms of these actors, including those that still load. */
+  get isInBurst(): boolean {
+    return this.#port.starts.running > 1;
+  }
+
   hasTurn(key: string): boolean {
     return this.#turns.get(key) === true;
   }

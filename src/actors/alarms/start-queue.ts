@@ -102,6 +102,11 @@ export class StartQueue {
     this.#port = port;
   }
 
+  /** The number of alarms that have started and not ended. */
+  get running(): number {
+    return this.#first.running.size + this.#retries.running.size;
+  }
+
   /** Resolves when the run has ended, or at once if the key is here already or the queue is full. */
   run(shard: number, key: string): Promise<void> {
     const lanes = [this.#first, this.#retries];
@@ -131,7 +136,7 @@ export class StartQueue {
 
   /** The number of alarms that may start now. */
   get #free(): number {
-    const running = this.#first.running.size + this.#retries.running.size;
+    const { running } = this;
     if (this.#handling.size === 0 || this.#port.isCongested()) return this.#places - running;
     return Math.min(HANDLERS_MAX, this.#places + Math.floor((1 + GROWTH) * this.#handling.size)) - running;
   }

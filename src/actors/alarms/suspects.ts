@@ -45,8 +45,11 @@ export class Suspects {
     return suspects;
   }
 
-  /** Returns true if the attempt is alone, so that a crash counts as its failure. */
-  enter(attempt: RunningAttempt): boolean {
+  /**
+   * Returns true if the attempt is alone, so that a crash counts as its failure. The first of a burst is about to get
+   * company, and taking its blame back would cost the burst a commit.
+   */
+  enter(attempt: RunningAttempt, isInBurst: boolean): boolean {
     this.#count(attempt, 1);
     if (this.#blamed && !this.#isAlone(this.#blamed)) {
       const unblaming = this.#blamed.unblame().then(() => {
@@ -55,7 +58,7 @@ export class Suspects {
       this.unblaming = unblaming;
       this.#blamed = undefined;
     }
-    if (this.#isAlone(attempt)) this.#blamed = attempt;
+    if (this.#isAlone(attempt) && (!isInBurst || attempt.crashes >= SUSPECT_CRASHES)) this.#blamed = attempt;
     return this.#blamed === attempt;
   }
 

@@ -4,14 +4,15 @@ import { Buffer } from 'node:buffer';
 import type { StoredAlarm } from '../store.ts';
 import type { Statement } from './batcher.ts';
 
+const tagLock = (n: number): string => `pg_try_advisory_xact_lock_shared($${n}::bigint) IS NOT NULL`;
 /** A condition that tags the statement with parameter `n` (see newTag()). */
-const tagged = (n: number): string => `(SELECT pg_try_advisory_xact_lock_shared($${n}::bigint)) IS NOT NULL`;
+const tagged = (n: number): string => `(SELECT ${tagLock(n)})`;
 /**
  * The condition of each write. Parameter `n` is its tag, and the next one its lock timeout. The timeout covers triggers
  * too, or a trigger that is blocked for one actor would fail the whole batch.
  */
 const guarded = (n: number): string =>
-  `${tagged(n)} AND (SELECT set_config('lock_timeout', $${n + 1}, true)) IS NOT NULL`;
+  `(SELECT set_config('lock_timeout', $${n + 1}, true) WHERE ${tagLock(n)}) IS NOT NULL`;
 const guardValues = (tag: number, lockMs: number): unknown[] => [tag, `${lockMs}`];
 /**
  * A condition that makes the checks of the alarms' foreign key use an index. A connection caches their plans, so a scan
