@@ -50,7 +50,7 @@ const total = done.reduce((sum, { report }) => sum + report.rows.length, 0);
 process.stdout.write(`${total - misses} of ${total} rows pass\n`);
 // The small form has too few runs for the tolerances.
 for (const { name, report } of values.small ? [] : done) {
-  for (const { what } of report.rows.filter((row) => !row.isPass && !isKnownMiss(name, row.what))) {
+  for (const { what } of report.rows.filter((row) => !row.isPass && !isKnownMiss(name, row))) {
     process.stderr.write(`unexpected miss in ${name}: ${what}\n`);
     process.exitCode = 1;
   }

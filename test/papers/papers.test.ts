@@ -5,6 +5,7 @@ import { describe, expect, it } from 'vitest';
 import { demers } from '../../bench/papers/demers.ts';
 import { around, atMost, type Experiment, near, runHere } from '../../bench/papers/experiment.ts';
 import { EXPERIMENTS, experimentOf } from '../../bench/papers/experiments.ts';
+import { isKnownMiss } from '../../bench/papers/known-misses.ts';
 import { lifeguard } from '../../bench/papers/lifeguard.ts';
 import { spread } from '../../bench/papers/rounds.ts';
 import { swim } from '../../bench/papers/swim.ts';
@@ -66,6 +67,11 @@ describe('papers', () => {
       expect(document).toContain(`| \`${name}\` | ${title} |`);
     }
     expect(() => experimentOf('nothing')).toThrow('there are: demers');
+  });
+
+  it('a known miss is excused only up to its listed value', () => {
+    const rows = [59, 50, 130].map((value) => near('Lifeguard: bytes, % of SWIM', value, 98, 0.15, { unit: '%' }));
+    expect(rows.map((row) => isKnownMiss('lifeguard', row))).toEqual([true, false, false]);
   });
 
   it('the rows of an experiment say which figures are within their tolerance', () => {
