@@ -18,6 +18,7 @@ export const KINDS: Readonly<Record<TrialSubject, { readonly feature: readonly s
   detector: { feature: MEMBERSHIP, needed: 1 },
   starved: { feature: MEMBERSHIP, needed: 500 },
   overload: { feature: MEMBERSHIP, needed: 500 },
+  splits: { feature: MEMBERSHIP, needed: 1 },
   maps: { feature: MAPS, needed: 1 },
   soak: { feature: MAPS, needed: 500 },
   messages: { feature: MESSAGES, needed: 1000 },

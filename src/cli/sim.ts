@@ -39,6 +39,7 @@ const SUBJECTS = {
   detector: 'proxies, firewalls, partial partitions and restarts, which must cause no false crash and no flapping',
   starved: 'some members share a host whose CPU is too slow for ten seconds, and must recover with little to spare',
   overload: 'all members share a CPU that is too slow for ten seconds, while up to half of them die',
+  splits: 'members that share a slow CPU are split, evenly or not, and one dies during the healing',
   messages: 'programs that publish, broadcast and send, while one is slow, blocked or cut off',
   chaos: 'up to 200 programs with default options that restart and are replaced',
   shards: 'hosts of shards, whose contents are followed through faults',

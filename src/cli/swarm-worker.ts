@@ -9,6 +9,7 @@ import { runOverloadTrial } from '../sim/trial/overload-trial.ts';
 import type { TrialReport } from '../sim/trial/play.ts';
 import { runShardTrial } from '../sim/trial/shard-trial.ts';
 import { runSoakTrial } from '../sim/trial/soak-trial.ts';
+import { runSplitTrial } from '../sim/trial/split-trial.ts';
 import { runStarvedTrial } from '../sim/trial/starved-trial.ts';
 import { runTrial } from '../sim/trial/trial.ts';
 import { runZoneTrial } from '../sim/trial/zone-trial.ts';
@@ -26,6 +27,7 @@ export const TRIALS = {
   detector: runDetectorTrial,
   starved: runStarvedTrial,
   overload: runOverloadTrial,
+  splits: runSplitTrial,
   messages: runMessageTrial,
   shards: runShardTrial,
   actors: runActorTrial,

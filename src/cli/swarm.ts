@@ -16,6 +16,7 @@ export type TrialSubject =
   | 'detector'
   | 'starved'
   | 'overload'
+  | 'splits'
   | 'messages'
   | 'chaos'
   | 'shards'

@@ -29,6 +29,7 @@ import {
   skippedParts,
 } from './table/codec-fields.ts';
 import { areBothFast, type Context } from './table/context.ts';
+import { journalRoom } from './table/journal.ts';
 import { RecordView } from './table/record-view.ts';
 import { SenderTags } from './table/sender-tags.ts';
 
@@ -157,7 +158,9 @@ export class Inbox {
       const first = firstRecordOf(codec, next);
       const { kind } = this.#record.of(codec, first);
       if (kind !== MESSAGE.alive && kind !== MESSAGE.dead) break;
-      if (!table.absorb(nowMs, codec, first, recordCountOf(codec, next), this.#froms[next] as Address)) break;
+      const count = recordCountOf(codec, next);
+      if (count > journalRoom(table)) this.#parts.fastMerged.apply(nowMs);
+      if (!table.absorb(nowMs, codec, first, count, this.#froms[next] as Address)) break;
     }
     this.#parts.fastMerged.apply(nowMs);
     return next;
@@ -169,13 +172,30 @@ export class Inbox {
     const { codec } = kernels;
     const end = packetsRead(codec);
     stats.skippedParts += skippedParts(codec);
-    const start = this.#fastMerge(nowMs, firstPacket, end);
-    if (start === end) return;
+    this.#parts.direct.allowWarnings();
+    for (let start = this.#fastMerge(nowMs, firstPacket, end); start < end; ) {
+      // In a batch of deaths, one about a neighbour must not take the following datagrams off the fast path.
+      const next =
+        start + 1 < end && this.#beginsWithDeath(start) && this.#beginsWithDeath(start + 1) ? start + 1 : end;
+      this.#applyInEngine(nowMs, start, next, next < end ? firstRecordOf(codec, next) : records);
+      start = next < end ? this.#fastMerge(nowMs, next, end) : end;
+    }
+  }
+
+  #beginsWithDeath(packet: number): boolean {
+    const { codec } = this.#context.kernels;
+    return (
+      recordCountOf(codec, packet) > 0 && this.#record.of(codec, firstRecordOf(codec, packet)).kind === MESSAGE.dead
+    );
+  }
+
+  /** Applies the datagrams [start, end), whose records end at the index `records`. */
+  #applyInEngine(nowMs: number, start: number, end: number, records: number): void {
+    const { codec } = this.#context.kernels;
     const firstRecord = firstRecordOf(codec, start);
     let hasUpdates = false;
     let hasAlive = false;
     let hasOthers = false;
-    this.#parts.direct.allowWarnings();
     for (let packet = start; packet < end; packet++) {
       const result = packetResult(codec, packet);
       if (result < 0) {

@@ -177,7 +177,7 @@ export function makeParts(config: EngineConfig, kernels: EngineKernels, emit: (e
   };
   const polls = new MajorityPolls(port);
   const investigations = new Investigations();
-  const checks = new AccusationChecks(port, investigations, polls);
+  const checks = new AccusationChecks({ ...port, investigations, membership, direct, polls });
   const suspicions = new Suspicions(context, investigations, membership, direct, checks, polls);
   membership.suspicions = suspicions;
   const pace = new ProbePace(context);

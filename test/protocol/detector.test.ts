@@ -1,6 +1,6 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { WATCHERS_MAX } from '../../src/driver/accepted-stream.ts';
-import { ACCUSATION_CHECKS_MAX } from '../../src/protocol/detector/accusation-checks.ts';
+import { ACCUSATION_CHECKS_MAX, FEW_ACCUSATIONS } from '../../src/protocol/detector/accusation-checks.ts';
 import { RingRepair } from '../../src/protocol/fast/ring-repair.ts';
 import { partition, Simulation } from '../../src/sim/index.ts';
 import { rejectAt, stopProxy } from '../../src/sim/network/middleboxes.ts';
@@ -50,7 +50,11 @@ it('a flood of accusations causes a bounded number of pings at a time', LONG, ()
   const sim = cluster(100);
   const before = sim.packetsSent;
   for (let i = 2; i < 100; i++) accuse(sim, `n${i}`);
-  expect(sim.packetsSent - before).toBe(ACCUSATION_CHECKS_MAX);
+  expect(sim.packetsSent - before).toBe(FEW_ACCUSATIONS + 1);
+  const suspect = (name) => (engine, nowMs) =>
+    engine.handlePacket(nowMs, sim.node('n0').address, suspectBytes(name, 1, 'n0'));
+  for (let i = 2; i < 100; i++) sim.act('n1', suspect(`n${i}`));
+  expect(sim.packetsSent - before).toBe(FEW_ACCUSATIONS + 1 + ACCUSATION_CHECKS_MAX);
   sim.run(2000);
   expect(deaths(sim)).toBe(0);
 });

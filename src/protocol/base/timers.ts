@@ -104,6 +104,9 @@ const CANCELLED = -1;
 /** Cancelled timers are purged in one pass when they outnumber both the active timers and this minimum. */
 const CANCELLED_MIN = 16;
 
+/** An engine is overloaded for `forMs` after timers were `lateMs` late, and while one is `overdueMs` overdue. */
+export const OVERLOAD = { lateMs: 15, forMs: 1000, overdueMs: 120 } as const;
+
 /**
  * The timers of an engine, earliest first; timers with the same time fire in the order in which they were made. They
  * are in a binary heap, except those of suspicions. Most suspicions last equally long, so a new suspicion timer is
@@ -133,6 +136,16 @@ export class Timers {
   nowMs = LONG_AGO_MS;
   /** The latest due time of any urgent timer, that is, of a timer that other members wait for. */
   urgentUntilMs = LONG_AGO_MS;
+  #overloadedUntilMs = LONG_AGO_MS;
+
+  /** True while timers keep firing late. We then assume that the other members are short of CPU too. */
+  get isOverloaded(): boolean {
+    return this.nowMs < this.#overloadedUntilMs || this.nowMs - (this.nextMs() ?? this.nowMs) >= OVERLOAD.overdueMs;
+  }
+
+  noteLateness(usualMs: number): void {
+    if (usualMs >= OVERLOAD.lateMs) this.#overloadedUntilMs = this.nowMs + OVERLOAD.forMs;
+  }
 
   /** Number of waiting timers. */
   get size(): number {

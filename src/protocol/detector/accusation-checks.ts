@@ -1,12 +1,14 @@
 import { Fifo } from '../../util/fifo.ts';
 import { STATUS } from '../../wire/constants.ts';
 import { LONG_AGO_MS, TIMER } from '../base/timers.ts';
+import type { Membership } from '../membership/membership.ts';
+import type { DirectUpdates } from '../packets/direct-updates.ts';
 import type { Context } from '../table/context.ts';
 import type { Accusation, Investigations } from './investigations.ts';
 import type { MajorityPoll, MajorityPolls } from './majority-poll.ts';
 import { Ping, type PingPort } from './ping.ts';
 import { allowanceMs, policyOf, SWIM } from './policies.ts';
-import { isLateOnRing } from './timing.ts';
+import { DAMPED_MS, isLateOnRing } from './timing.ts';
 import { CHECK, type EventOf } from './transitions.ts';
 
 /**
@@ -21,11 +23,29 @@ export const ACCUSATION_CHECKS_MAX = 64;
 export const ACCUSATIONS_MAX = 16_384;
 const ROUNDS = 3;
 const PINGS_PER_ROUND = 3;
+/** The size of a check's sample. It is also how many checks of dead declarations run before further ones are grouped. */
+export const FEW_ACCUSATIONS = ROUNDS * PINGS_PER_ROUND;
+/** When a group proves wrong, this many of its members are notified, so that they refute. */
+const NOTIFIED_MAX = 32;
 
 /** The kind of an accusation. 'credible' is a dead message that a living member has sent. */
 export type AccusationKind = 'suspect' | 'dead' | 'credible';
 
+interface CheckParts extends PingPort {
+  readonly investigations: Investigations;
+  readonly membership: Membership;
+  readonly direct: DirectUpdates;
+  readonly polls: MajorityPolls;
+}
+
+/** A lane checks one group at a time. The accusations that arrive meanwhile form the next group. */
+interface Lane {
+  waiting: Accusation[];
+  isBusy: boolean;
+}
+
 interface Check {
+  readonly lane: Lane | undefined;
   readonly accusations: readonly Accusation[];
   readonly poll: MajorityPoll | undefined;
   readonly pings: Ping[];
@@ -36,27 +56,28 @@ interface Check {
 
 /**
  * Checks accusations by pinging the accused members. Each ping carries the accusation, so that the member can refute it
- * (protocol §12.4). When several accusations arrive together, only a sample of the accused is pinged, so a mass failure
- * costs a few pings per packet. If one of these accusations proves wrong, each of the others gets its own check.
+ * (protocol §12.4). Many dead declarations are checked as a group, of which only a sample is pinged, and are applied or
+ * dropped together. So the pings and timers of a mass failure do not depend on its size.
  */
 export class AccusationChecks {
   /** `silenceMs`: when an accused member last failed to answer. `answerMs`: when an accusation last proved wrong. */
   silenceMs = LONG_AGO_MS;
   answerMs = LONG_AGO_MS;
   readonly #context: Context;
-  readonly #port: PingPort;
+  readonly #port: CheckParts;
   readonly #investigations: Investigations;
-  readonly #polls: MajorityPolls;
   readonly #waiting = new Fifo<readonly Accusation[]>();
   readonly #running = new Map<number, Check>();
+  /** Credible declarations have their own lane, because the others are mostly wrong when a partition heals. */
+  #lanes: Readonly<Record<'credible' | 'others', Lane>> | undefined;
   #added: Accusation[] = [];
+  #queued = 0;
   #lastId = 0;
 
-  constructor(port: PingPort, investigations: Investigations, polls: MajorityPolls) {
-    this.#investigations = investigations;
+  constructor(port: CheckParts) {
+    this.#investigations = port.investigations;
     this.#context = port.context;
     this.#port = port;
-    this.#polls = polls;
   }
 
   get isIdle(): boolean {
@@ -93,8 +114,7 @@ export class AccusationChecks {
     if (known !== undefined && this.#stands(known)) {
       known.onSilence = onSilence ?? known.onSilence;
       known.isCredible ||= isCredible;
-    } else if (Math.max(investigations.count('check'), this.#waiting.size) >= ACCUSATIONS_MAX)
-      stats.accusationsRefused++;
+    } else if (Math.max(investigations.count('check'), this.#queued) >= ACCUSATIONS_MAX) stats.accusationsRefused++;
     else {
       const generation = members.generation(slot);
       const accusation: Accusation = { slot, generation, incarnation, stage: 'queued', isCredible, onSilence };
@@ -102,13 +122,18 @@ export class AccusationChecks {
       investigations.add('check', accusation);
       if (kind === 'suspect') this.#waiting.push([accusation]);
       else this.#added.push(accusation);
+      this.#queued++;
       stats.accusationsChecked++;
     }
   }
 
   start(nowMs: number): void {
     if (this.#added.length > 0) {
-      this.#waiting.push(this.#added);
+      if (this.#running.size < FEW_ACCUSATIONS && !this.#context.timers.isOverloaded) this.#waiting.push(this.#added);
+      else {
+        this.#lanes ??= { credible: { waiting: [], isBusy: false }, others: { waiting: [], isBusy: false } };
+        for (const one of this.#added) this.#lanes[one.isCredible ? 'credible' : 'others'].waiting.push(one);
+      }
       this.#added = [];
     }
     this.#startWaiting(nowMs);
@@ -131,37 +156,53 @@ export class AccusationChecks {
     const isLate = check.round === ROUNDS && isLateOnRing(this.#context.config, lateMs);
     // A check takes longer when another accusation has proved wrong since it began.
     const isExtended = this.answerMs >= check.startMs && nowMs < check.startMs + this.#durationOf(check);
-    if (check.round < ROUNDS || isLate || isExtended || check.poll?.indirectAckMs) {
+    // When a partition heals, most accusations are wrong, and under heavy overload an ack can take any time.
+    const isSwamped = lateMs > this.#context.config.probeTimeoutMs && nowMs - this.answerMs <= DAMPED_MS;
+    if (check.round < ROUNDS || isLate || isSwamped || isExtended || check.poll?.indirectAckMs) {
       this.#nextRound(nowMs, id, check, lateMs);
       return;
     }
     this.#end(id, check);
-    for (const accusation of check.accusations) {
+    this.#port.membership.learn(nowMs, this.#onSilence(nowMs, check));
+    this.#startWaiting(nowMs);
+  }
+
+  /** Yields the messages that apply the accusations of a check. */
+  *#onSilence(nowMs: number, { accusations, poll }: Check): Generator<Uint8Array> {
+    for (const accusation of accusations) {
       const stands = this.#stands(accusation);
       this.#take(accusation, stands ? 'silence' : 'outdated');
       if (!stands) continue;
       this.silenceMs = nowMs;
-      accusation.onSilence?.(nowMs, check.poll?.isWon === true);
+      const message = accusation.onSilence?.(poll?.isWon === true);
+      if (message) yield message;
     }
-    this.#startWaiting(nowMs);
   }
 
   #startWaiting(nowMs: number): void {
-    while (this.#running.size < ACCUSATION_CHECKS_MAX && this.#waiting.size > 0) {
-      const accusations: Accusation[] = [];
-      for (const accusation of this.#waiting.shift() as readonly Accusation[]) {
-        const stands = this.#stands(accusation);
-        this.#take(accusation, stands ? 'free place' : 'outdated');
-        // Only the first accusations of the list are pinged. Insert at a random position, so that they are a random
-        // sample.
-        if (stands) accusations.splice(this.#context.prng.below(accusations.length + 1), 0, accusation);
-      }
-      if (accusations.length === 0) continue;
-      const poll = this.#pollFor(nowMs, accusations);
-      const check = { accusations, poll, pings: [], startMs: nowMs, round: 0, token: 0 };
-      this.#running.set(++this.#lastId, check);
-      this.#nextRound(nowMs, this.#lastId, check, 0);
+    for (const lane of this.#lanes ? [this.#lanes.credible, this.#lanes.others] : [])
+      if (!lane.isBusy && this.#running.size < ACCUSATION_CHECKS_MAX) this.#begin(nowMs, lane.waiting.splice(0), lane);
+    while (this.#running.size < ACCUSATION_CHECKS_MAX && this.#waiting.size > 0)
+      this.#begin(nowMs, this.#waiting.shift() as readonly Accusation[]);
+  }
+
+  #begin(nowMs: number, group: readonly Accusation[], lane?: Lane): void {
+    const accusations: Accusation[] = [];
+    for (const accusation of group) {
+      const stands = this.#stands(accusation);
+      this.#take(accusation, stands ? 'free place' : 'outdated');
+      if (!stands) continue;
+      // Only the first accusations of the list are pinged. Shuffle it, so that they are a random sample.
+      const at = this.#context.prng.below(accusations.length + 1);
+      accusations.push(accusations[at] ?? accusation);
+      accusations[at] = accusation;
     }
+    if (accusations.length === 0) return;
+    if (lane) lane.isBusy = true;
+    const poll = this.#pollFor(nowMs, accusations);
+    const check = { lane, accusations, poll, pings: [], startMs: nowMs, round: 0, token: 0 };
+    this.#running.set(++this.#lastId, check);
+    this.#nextRound(nowMs, this.#lastId, check, 0);
   }
 
   /**
@@ -174,7 +215,7 @@ export class AccusationChecks {
   #pollFor(nowMs: number, [only, other]: readonly Accusation[]): MajorityPoll | undefined {
     const { scope } = this.#context;
     return only?.isCredible && !other && scope.isRelay && scope.has(only.slot)
-      ? this.#polls.open(nowMs, only.slot)
+      ? this.#port.polls.open(nowMs, only.slot)
       : undefined;
   }
 
@@ -197,7 +238,8 @@ export class AccusationChecks {
   }
 
   #durationOf({ accusations }: Check): number {
-    return Math.max(...accusations.map(({ slot, isCredible }) => this.durationMs(slot, isCredible)));
+    const sample = accusations.slice(0, FEW_ACCUSATIONS);
+    return Math.max(...sample.map(({ slot, isCredible }) => this.durationMs(slot, isCredible)));
   }
 
   #onAck(nowMs: number, id: number, answered: Accusation): void {
@@ -205,14 +247,21 @@ export class AccusationChecks {
     this.#context.stats.accusationsAnswered++;
     this.answerMs = nowMs;
     this.#end(id, check);
+    const others = check.accusations.filter((one) => one !== answered && this.#stands(one));
+    // A real death among the dropped accusations comes again, because the digests on the ring still differ.
+    const isDropped = others.length + this.#running.size > FEW_ACCUSATIONS;
+    if (isDropped)
+      for (const { slot, incarnation } of others.slice(-NOTIFIED_MAX))
+        this.#port.direct.sendSuspect(slot, incarnation, this.#context.self.name);
     for (const accusation of check.accusations) {
-      this.#take(accusation, accusation === answered ? 'ack' : 'other ack');
+      this.#take(accusation, accusation === answered ? 'ack' : isDropped ? 'ack in a large group' : 'other ack');
       if (accusation.stage === 'queued') this.#waiting.push([accusation]);
     }
     this.#startWaiting(nowMs);
   }
 
-  #end(id: number, { poll, pings, token }: Check): void {
+  #end(id: number, { lane, poll, pings, token }: Check): void {
+    if (lane) lane.isBusy = false;
     poll?.close();
     for (const ping of pings) ping.close();
     this.#context.timers.cancel(token);
@@ -220,7 +269,9 @@ export class AccusationChecks {
   }
 
   #take(accusation: Accusation, event: EventOf<typeof CHECK>): void {
+    if (accusation.stage === 'queued') this.#queued--;
     accusation.stage = CHECK.transition(accusation.stage, event);
+    if (accusation.stage === 'queued') this.#queued++;
     if (CHECK.isFinal(accusation.stage)) this.#investigations.remove('check', accusation);
   }
 

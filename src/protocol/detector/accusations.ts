@@ -118,13 +118,13 @@ export class Accusations implements AccusationScreen {
     const incarnation = record.number;
     const encode = kind === MESSAGE.dead || policyOf(this.#context, slot).checksFirst ? encodeDead : encodeSuspect;
     record.refuse();
-    const apply = (nowMs: number, isConfirmed: boolean): void => {
+    const apply = (isConfirmed: boolean): Uint8Array | undefined => {
       // Drop an unconfirmed accusation if we suspect the member too and have already won the majority poll (see POLL).
       // We will soon send a confirmed dead declaration ourselves, which other members need not check.
-      if (!isConfirmed && this.#membership.suspicions.isWon(slot)) return;
+      if (!isConfirmed && this.#membership.suspicions.isWon(slot)) return undefined;
       const evidence = crashed | (isConfirmed ? EVIDENCE.confirmed : 0);
       const accusation: Accusation = { incarnation, node: this.#context.members.nameBytes(slot), from, evidence };
-      this.#membership.learn(nowMs, message.subarray(0, encode(message, 0, accusation)));
+      return message.subarray(0, encode(message, 0, accusation));
     };
     this.#checks.add(slot, incarnation, apply, claim);
   }

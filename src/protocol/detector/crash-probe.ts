@@ -62,10 +62,9 @@ export class CrashProbe extends Ping<ProbeParts> {
       membership.accuse(nowMs, slot, MESSAGE.suspect, incarnation, causeOf({ isCorroborated: true }));
       membership.accuse(nowMs, slot, MESSAGE.dead, incarnation, causeOf({ evidence }));
     } else {
-      if (this.#steps++ < PINGS) {
-        this.sendAlone();
-        this.#poll?.send();
-      }
+      if (this.#steps++ < PINGS) this.sendAlone();
+      // The poll goes on at a slower pace, because its sample can grow only after distant members have voted.
+      if (this.#steps <= PINGS || this.#steps % (3 * PINGS) === 0) this.#poll?.send();
       context.timers.prioritize(nowMs + stepMs);
       this.stepAt(nowMs + stepMs);
     }

@@ -26,8 +26,11 @@ export interface Accusation {
    * from a member that was cut off and is now returning.
    */
   isCredible: boolean;
-  /** Called when the accused does not answer. undefined when the accused only has to be notified. */
-  onSilence: ((nowMs: number, isConfirmed: boolean) => void) | undefined;
+  /**
+   * Called when the accused does not answer. It may return a message for the member table, in a scratch buffer.
+   * undefined when the accused only has to be notified.
+   */
+  onSilence: ((isConfirmed: boolean) => Uint8Array | undefined) | undefined;
 }
 
 /**
@@ -45,39 +48,36 @@ interface Procedures {
 
 type Kind = keyof Procedures;
 
-/** One record for each member under investigation. A healthy cluster has none. */
+/** The running procedures, by kind and member. A healthy cluster has none. */
 export class Investigations {
-  readonly #bySlot = new Map<number, Partial<Procedures>>();
-  readonly #counts: Record<Kind, number> = { ringProbe: 0, crashProbe: 0, suspicion: 0, check: 0 };
+  readonly #running: { [K in Kind]: Map<number, Procedures[K]> | undefined } = {
+    ringProbe: undefined,
+    crashProbe: undefined,
+    suspicion: undefined,
+    check: undefined,
+  };
 
   count(kind: Kind): number {
-    return this.#counts[kind];
+    return this.#running[kind]?.size ?? 0;
   }
 
   get<K extends Kind>(kind: K, slot: number): Procedures[K] | undefined {
-    return this.#bySlot.get(slot)?.[kind] as Procedures[K] | undefined;
+    return this.#running[kind]?.get(slot);
   }
 
   /** Returns all running procedures of this kind, in the order of their slots. */
   all<K extends Kind>(kind: K): Procedures[K][] {
-    const found = [...this.#bySlot.keys()].flatMap((slot) => this.get(kind, slot) ?? []) as Procedures[K][];
-    return found.sort((a, b) => a.slot - b.slot);
+    return [...(this.#running[kind]?.values() ?? [])].sort((a, b) => a.slot - b.slot);
   }
 
   add<K extends Kind>(kind: K, procedure: Procedures[K]): void {
-    const record = this.#bySlot.get(procedure.slot) ?? {};
-    assert(record[kind] === undefined, 'a member has at most one procedure of each kind');
-    record[kind] = procedure;
-    this.#bySlot.set(procedure.slot, record);
-    this.#counts[kind]++;
+    assert(this.get(kind, procedure.slot) === undefined, 'a member has at most one procedure of each kind');
+    this.#running[kind] ??= new Map();
+    this.#running[kind].set(procedure.slot, procedure);
   }
 
   /** Removes a procedure. Does nothing when another procedure has already replaced it. */
   remove<K extends Kind>(kind: K, procedure: Procedures[K]): void {
-    const record = this.#bySlot.get(procedure.slot);
-    if (record?.[kind] !== procedure) return;
-    delete record[kind];
-    this.#counts[kind]--;
-    if (Object.keys(record).length === 0) this.#bySlot.delete(procedure.slot);
+    if (this.get(kind, procedure.slot) === procedure) this.#running[kind]?.delete(procedure.slot);
   }
 }

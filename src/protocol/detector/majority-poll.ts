@@ -7,26 +7,27 @@ import { Ping, type PingPort, type StreamReport } from './ping.ts';
 import { announcedPauseMs } from './policies.ts';
 import { indirectAckMs, isInFlight, REFUTED_MS, SIZE_KEPT_MS, voteLateMs } from './timing.ts';
 import { POLL, type StageOf } from './transitions.ts';
+import { votesNeeded } from './votes.ts';
 
+/** The most members that the table picks in one call. */
+const PICKED_MAX = 64;
+const POLLED_MAX = 128;
 /**
- * In a large cluster only a sample of the members is polled. The poll is won when those that answer outnumber the
- * silent ones by this margin. A member that can reach only a third of the cluster wins fewer than one in 2^LEAD polls.
+ * In a large cluster only a sample of the members (the probers) is polled. It grows to these sizes until it decides the
+ * poll. The first tolerates one silent prober, and the last 30 % of them.
  */
-const LEAD = 16;
-/**
- * A poll asks at most POLLED_MAX members (the probers). Each attempt asks as many new probers as the winning margin
- * LEAD still requires, plus SPARE_PROBERS.
- */
-const POLLED_MAX = 64;
-const SPARE_PROBERS = 6;
+const SAMPLES = [22, 44, POLLED_MAX] as const;
+/** The size of the first sample when a HostProbe is likely to win the poll. */
+const FEW_PROBERS = 6;
+/** The number of rounds in which silent probers are asked again. */
 const ATTEMPTS = 3;
 
 interface PollPlan {
   readonly accused: number;
   readonly hasCrashed: boolean;
-  readonly probers: readonly number[];
-  /** The cluster size of which the poll needs a majority. */
-  readonly size: number;
+  /** The living members besides us and the accused, and how many of them make a majority together with us. */
+  readonly voters: number;
+  readonly majority: number;
   /** True to ask all probers at once, in search of a path to the accused. */
   readonly isThorough: boolean;
   /** True when too few members are alive for a majority, so that only a HostProbe can win the poll. */
@@ -67,18 +68,17 @@ export class MajorityPolls {
    * alive. That search is left out when announced pauses explain the earlier accusation.
    */
   open(nowMs: number, accused: number, hasCrashed = false): MajorityPoll | undefined {
-    const { kernels, members, reachability, unverified } = this.#port.context;
+    const { members, reachability, unverified } = this.#port.context;
     this.noteSize(nowMs);
-    const picked = kernels.table.sample(nowMs, POLLED_MAX, PICK.alive | unverified.pick, 0, accused);
     const hasRefuted = members.incarnation(accused) > 1 && nowMs - members.statusSinceMs(accused) < REFUTED_MS;
     const isThorough = !hasCrashed && hasRefuted && announcedPauseMs(this.#port.context, accused) === 0;
-    const size = this.#size;
-    const lacksVoters = !isThorough && members.livingCount - 2 < size >> 1;
+    const voters = Math.min(members.livingCount, unverified.memberCount) - 2;
+    const majority = Math.max(1, this.#size >> 1);
+    const lacksVoters = !isThorough && members.livingCount - 2 < majority;
     // A proxy accepts connections during a partition too.
     const probesHost = !hasCrashed && reachability.isEndToEnd;
     if (lacksVoters && !probesHost) return undefined;
-    const probers = [...pickedSlots(kernels.table, picked)];
-    return new MajorityPoll(this.#port, { accused, hasCrashed, probers, size, isThorough, lacksVoters, probesHost });
+    return new MajorityPoll(this.#port, { accused, hasCrashed, voters, majority, isThorough, lacksVoters, probesHost });
   }
 }
 
@@ -100,12 +100,9 @@ export class MajorityPoll {
   readonly #port: PingPort;
   readonly #plan: PollPlan;
   #host: HostProbe | undefined;
-  /**
-   * The factor that makes failed members count as silent probers, although only live members can be polled. It is the
-   * cluster's recent peak size divided by the number of live members. `#lead` multiplies the number of asked probers by
-   * it.
-   */
-  readonly #weight: number;
+  #probers: readonly number[] = [];
+  /** Each sample consists of the first `size` probers, and wins the poll with `lacking` further votes. */
+  readonly #samples: { readonly size: number; lacking: number }[] = [];
   /** The pings that we have asked the probers to send, in the order of the probers. */
   readonly #asked: Ping[] = [];
   readonly #silent = new Map<number, Ping>();
@@ -118,8 +115,7 @@ export class MajorityPoll {
   constructor(port: PingPort, plan: PollPlan) {
     this.#port = port;
     this.#plan = plan;
-    this.#weight = Math.max(1, plan.size / port.context.members.livingCount);
-    this.#count();
+    this.#pickProbers();
   }
 
   get isWon(): boolean {
@@ -135,17 +131,15 @@ export class MajorityPoll {
     return this.#stage === 'open' && !this.isWon;
   }
 
-  get #lead(): number {
-    return 2 * (this.#asked.length - this.#silent.size) - Math.round(this.#asked.length * this.#weight);
-  }
-
   /**
-   * The number of further probers to ask. A HostProbe needs only a few votes. But after a short silence, each further
-   * prober is also a chance to reach a member that merely loses packets.
+   * False when so many probers are silent that not even the largest sample is likely to win, as in a split. The margin
+   * is one standard deviation of the share that has answered.
    */
-  get #waveSize(): number {
-    const needsFew = this.#attempts === 1 && this.isAccusedPaused;
-    return SPARE_PROBERS + (needsFew ? 0 : LEAD - this.#lead);
+  get #isPromising(): boolean {
+    const asked = this.#asked.length;
+    const most = Math.min(POLLED_MAX, this.#plan.voters);
+    const share = Math.min(1, 1 - this.#silent.size / asked + 0.5 / Math.sqrt(asked));
+    return asked > this.#silent.size && share * most >= this.#votesNeeded(most);
   }
 
   /** How much longer a poll that is won stays open, in case a prober still forwards an ack of the accused, ms. */
@@ -153,12 +147,9 @@ export class MajorityPoll {
     return this.isWon ? Math.max(0, (this.#ackEndMs ?? 0) - this.#port.context.timers.nowMs) : 0;
   }
 
-  /**
-   * True while the poll is open, uses a full sample of POLLED_MAX members, and can still be won. It can be won only if
-   * more than half of the cluster is live (`#weight` < 2).
-   */
+  /** True while the poll is open, the cluster is large, and a majority of it is still listed as alive. */
   get isUndecided(): boolean {
-    return this.#plan.probers.length === POLLED_MAX && this.#weight < 2 && this.#isOpen;
+    return this.#probers.length >= PICKED_MAX && this.#plan.voters >= this.#plan.majority && this.#isOpen;
   }
 
   /** True when no answer has come yet, or the answers come late. */
@@ -185,16 +176,12 @@ export class MajorityPoll {
     if (this.#plan.lacksVoters && !this.#host?.isConnected) return;
     const asked = this.#asked.length;
     const isUnanswered = asked > 0 && asked === this.#silent.size;
-    if (!isUnanswered && this.#attempts++ >= (this.#plan.isThorough ? 1 : ATTEMPTS)) return;
-    const more = this.#plan.isThorough ? POLLED_MAX : isUnanswered ? 0 : this.#waveSize;
-    for (const prober of this.#plan.probers.slice(asked, asked + more)) {
-      const ping: Ping = new Ping(this.#port, this.#plan.hasCrashed ? prober : this.#plan.accused, (isAck) =>
-        this.#onVote(prober, isAck, ping.startMs),
-      );
-      this.#asked.push(ping);
-      this.#silent.set(prober, ping);
-    }
-    for (const [prober, ping] of [...this.#silent].slice(0, isUnanswered ? config.indirectChecks : POLLED_MAX)) {
+    // Under overload, a silent prober of a large cluster is late or dead, so a repeated request would only add load.
+    const attempts = this.#plan.isThorough || (timers.isOverloaded && this.isUndecided) ? 1 : ATTEMPTS;
+    const mayRepeat = isUnanswered || this.#attempts++ < attempts;
+    const first = mayRepeat ? 0 : this.#silent.size;
+    this.#growSample();
+    for (const [prober, ping] of [...this.#silent].slice(first, isUnanswered ? config.indirectChecks : POLLED_MAX)) {
       if (!members.hasAddress(prober) || (!scope.has(prober) && isInFlight(config, timers.nowMs - ping.startMs)))
         continue;
       if (this.#plan.hasCrashed) ping.sendAlone();
@@ -204,7 +191,7 @@ export class MajorityPoll {
 
   /** Sends the status of the accused to the probers that have answered. */
   announce(): void {
-    const answered = this.#plan.probers.slice(0, this.#asked.length).filter((prober) => !this.#silent.has(prober));
+    const answered = this.#probers.slice(0, this.#asked.length).filter((prober) => !this.#silent.has(prober));
     const batch = new UpdateBatch();
     batch.addMember(this.#port.context.members, this.#plan.accused);
     batch.send(this.#port.outbox, answered);
@@ -214,8 +201,47 @@ export class MajorityPoll {
     for (const ping of this.#asked) ping.close();
   }
 
+  #pickProbers(): void {
+    const { kernels, timers, unverified } = this.#port.context;
+    const picked = kernels.table.sample(timers.nowMs, PICKED_MAX, PICK.alive | unverified.pick, 0, this.#plan.accused);
+    this.#probers = [...new Set([...this.#probers, ...pickedSlots(kernels.table, picked)])];
+  }
+
+  #nextSampleSize(): number {
+    const asked = this.#asked.length;
+    if (asked === 0 && this.#plan.isThorough) return PICKED_MAX;
+    // After a short silence, each further prober is also a chance to reach a member that merely loses packets.
+    if (asked === 0 && this.isAccusedPaused) return FEW_PROBERS;
+    if (asked > 0) return this.#isPromising ? (SAMPLES.find((size) => size > asked) ?? asked) : asked;
+    // After many deaths, a majority takes nearly all of the living, which the first sample is too small to show.
+    const [first, second] = SAMPLES;
+    return this.#plan.lacksVoters || this.#votesNeeded(first) <= first ? first : second;
+  }
+
+  #growSample(): void {
+    const { accused, hasCrashed } = this.#plan;
+    const wanted = this.#nextSampleSize();
+    // Further picks overlap with the earlier ones, so the largest sample may stay smaller than POLLED_MAX.
+    if (wanted > PICKED_MAX && this.#probers.length === PICKED_MAX) for (let i = 0; i < 2; i++) this.#pickProbers();
+    const added = this.#probers.slice(this.#asked.length, wanted);
+    if (added.length === 0) return;
+    for (const prober of added) {
+      const ping: Ping = new Ping(this.#port, hasCrashed ? prober : accused, (isAck) =>
+        this.#onVote(prober, isAck, ping.startMs),
+      );
+      this.#asked.push(ping);
+      this.#silent.set(prober, ping);
+    }
+    const size = this.#asked.length;
+    this.#samples.push({ size, lacking: this.#votesNeeded(size) - (size - this.#silent.size) });
+  }
+
+  #votesNeeded(asked: number): number {
+    return votesNeeded(asked, Math.max(asked, this.#plan.voters), this.#plan.majority);
+  }
+
   #count(): void {
-    const hasMajority = this.#asked.length - this.#silent.size >= this.#plan.size >> 1 || this.#lead >= LEAD;
+    const hasMajority = this.#samples.some(({ lacking }) => lacking <= 0);
     if (this.ackedBy !== undefined && this.#stage !== 'acked')
       this.#stage = POLL.transition(this.#stage, 'indirect ack');
     else if (hasMajority && this.#stage === 'open') this.#stage = POLL.transition(this.#stage, 'majority');
@@ -224,7 +250,10 @@ export class MajorityPoll {
   #onVote(prober: number, isAck: boolean, askedMs: number): void {
     const { config, timers } = this.#port.context;
     if (isAck && !this.#plan.hasCrashed) this.ackedBy = prober;
-    else if (this.#silent.delete(prober)) this.#host?.onVote(timers.nowMs - askedMs);
+    else if (this.#silent.delete(prober)) {
+      this.#host?.onVote(timers.nowMs - askedMs);
+      for (const sample of this.#samples) if (this.#probers.indexOf(prober) < sample.size) sample.lacking--;
+    }
     this.#count();
     this.answeredMs = timers.nowMs;
     this.#awaitedMs = timers.nowMs + voteLateMs(config, timers.nowMs - askedMs);

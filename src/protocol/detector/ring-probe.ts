@@ -282,8 +282,10 @@ export class RingProbe extends Ping<ProbeParts> {
 
   #accuse(nowMs: number, poll: MajorityPoll | undefined): void {
     this.port.context.stats.ringProbesFailed++;
+    // Under overload the nacks are merely late. The suspicion waits for the poll, so the leaders need not check it.
+    const awaitsVotes = this.#nacks > 0 && poll?.isUndecided === true && this.port.context.timers.isOverloaded;
     const isCorroborated =
-      this.#nacks >= NACKS_NEEDED || poll?.isWon === true || (this.#wasConfirming && this.#isOnlyPeer);
+      awaitsVotes || this.#nacks >= NACKS_NEEDED || poll?.isWon === true || (this.#wasConfirming && this.#isOnlyPeer);
     this.port.suspicions.accuse(nowMs, this, isCorroborated, poll, this.#waitedMs);
   }
 

@@ -14,7 +14,7 @@ import type { Investigations, RunningSuspicion } from './investigations.ts';
 import type { MajorityPoll, MajorityPolls } from './majority-poll.ts';
 import type { Ping } from './ping.ts';
 import { allowanceMs, announcedPauseMs, policyOf } from './policies.ts';
-import { DAMPED_MS, dampedMs, firstCheckMs, isLateOnRing, pollWaitMs, reminderMs } from './timing.ts';
+import { DAMPED_MS, dampedMs, firstCheckMs, isLateOnRing, pollWaitMs, reminderMs, voteLookMs } from './timing.ts';
 import { type EventOf, SUSPICION } from './transitions.ts';
 
 /**
@@ -215,7 +215,7 @@ export class Suspicions implements SuspicionTimers {
     const { config, members } = this.#context;
     let waitMs = 0;
     if (this.#mayHaveUnread(lateMs, running)) waitMs = config.probeTimeoutMs;
-    else if (this.#awaitsVotes(nowMs, lateMs, running)) waitMs = Math.max(1, config.ringTimeoutMs >> 1);
+    else if (this.#awaitsVotes(nowMs, lateMs, running)) waitMs = voteLookMs(config, nowMs - running.suspicion.startMs);
     // The time for which we were cut off does not count towards the pauses that the suspect has announced. That time ends
     // with the suspicion's normal duration at the latest, or further signs could defer the suspicion for ever.
     const { byName, atMs } = this.#accused;
@@ -246,7 +246,11 @@ export class Suspicions implements SuspicionTimers {
   #awaitsVotes(nowMs: number, lateMs: number, { suspicion, poll }: RunningSuspicion): boolean {
     if (!poll?.isUndecided) return false;
     const isOverloaded =
-      isLateOnRing(this.#context.config, lateMs) || suspicion.wasLate || suspicion.isPostponed || poll.isLate;
+      this.#context.timers.isOverloaded ||
+      isLateOnRing(this.#context.config, lateMs) ||
+      suspicion.wasLate ||
+      suspicion.isPostponed ||
+      poll.isLate;
     return isOverloaded && nowMs - Math.max(suspicion.startMs, poll.answeredMs) < pollWaitMs(lateMs);
   }
 
@@ -257,9 +261,10 @@ export class Suspicions implements SuspicionTimers {
   }
 
   #check(nowMs: number, running: RunningSuspicion): void {
-    this.#checks.add(running.slot, this.#context.members.incarnation(running.slot), () => {
+    const verify = (): undefined => {
       if (running.stage === 'unverified') take(running, 'silence');
-    });
+    };
+    this.#checks.add(running.slot, this.#context.members.incarnation(running.slot), verify, 'suspect');
     this.#checks.start(nowMs);
   }
 

@@ -102,6 +102,10 @@ export const voteLateMs = (config: Config, tookMs: number): number =>
  */
 export const pollWaitMs = (lateMs: number): number => 2000 + 4 * lateMs;
 
+/** How long a suspicion that waits for votes is deferred at a time. It backs off with the suspicion's age. */
+export const voteLookMs = (config: Config, ageMs: number): number =>
+  Math.max(1, config.ringTimeoutMs >> 1, Math.min(ageMs >> 3, config.ringIntervalMs));
+
 /**
  * A poll needs a majority of the cluster. Failed members still count towards the cluster's size for this long, because
  * they may be alive on the other side of a partition.

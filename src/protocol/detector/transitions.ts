@@ -142,8 +142,9 @@ export const CHECK = new StateMachine('check', [
   ['queued', 'free place', 'pinging'],
   ['pinging', 'silence', 'applied'],
   // Accusations that arrive together share one check, which pings only a sample of the accused. If one of them answers,
-  // each of the other accusations is queued again for a check of its own.
+  // each of the other accusations gets a check of its own, unless they are too many.
   ['pinging', 'other ack', 'queued'],
+  ['pinging', 'ack in a large group', 'dropped'],
   ['pinging', 'ack', 'alive'],
   [ANY, 'outdated', 'dropped'],
 ]);

@@ -1,6 +1,5 @@
 import { STATUS } from '../../wire/constants.ts';
-import type { Outbox } from '../packets/outbox.ts';
-import { UpdateBatch } from '../packets/update-batch.ts';
+import type { UpdateBatch } from '../packets/update-batch.ts';
 import type { Context } from '../table/context.ts';
 
 /**
@@ -16,28 +15,27 @@ const RECENT_MS = 120_000;
  */
 export class CatchUp {
   readonly #context: Context;
-  readonly #outbox: Outbox;
   readonly #sinceMs: number;
   /** The next slot to look at. */
   #slot = 0;
 
-  constructor(context: Context, outbox: Outbox, nowMs: number) {
+  constructor(context: Context, nowMs: number, receivers: readonly number[]) {
+    const { members } = context;
     this.#context = context;
-    this.#outbox = outbox;
-    this.#sinceMs = nowMs - RECENT_MS;
+    // A receiver that is back from a partition would believe our older reports that the members on its side are dead.
+    const returns = receivers.filter((slot) => members.incarnation(slot) > 1 && members.status(slot) === STATUS.alive);
+    this.#sinceMs = Math.max(nowMs - RECENT_MS, ...returns.map((slot) => members.statusSinceMs(slot)));
   }
 
-  /** Sends the next batch of recent deaths to these members. Returns true when no deaths remain to be sent. */
-  send(receivers: readonly number[]): boolean {
-    const { members, stats } = this.#context;
-    const batch = new UpdateBatch();
+  /** Adds recent deaths to the batch until it is full. Returns true when none remain. */
+  fill(batch: UpdateBatch): boolean {
+    const { members } = this.#context;
     let slot = members.nextFast(this.#slot);
     for (; slot >= 0; slot = members.nextFast(slot + 1)) {
       if (!this.#isRecentDeath(slot)) continue;
       if (!batch.addMember(members, slot)) break;
     }
     this.#slot = slot;
-    stats.urgentPackets += batch.send(this.#outbox, receivers);
     return slot < 0;
   }
 

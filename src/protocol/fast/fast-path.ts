@@ -6,10 +6,9 @@ import { areBothFast, type Context } from '../table/context.ts';
 import { BURST } from '../table/join-burst.ts';
 import { JoinLists, type ListSender } from './join-lists.ts';
 import { SliceLeaders } from './slice-leaders.ts';
+import { MASS_DEATHS_MIN } from './slice-pacing.ts';
 import { TwoHop } from './two-hop.ts';
 
-/** The minimum number of deaths that counts as a mass failure, however small the cluster is. */
-const MASS_DEATHS_MIN = 3;
 /** The deaths of a mass failure are gossiped only while fewer than this many updates are queued. */
 const MASS_QUEUE_MAX = 16;
 
@@ -58,20 +57,20 @@ export class FastPath implements UrgentPath {
     return areBothFast(this.#context, slot);
   }
 
-  route(nowMs: number, urgency: number): number {
+  route(nowMs: number, urgency: number, count = 1): number {
     if (urgency === URGENCY.none || !this.#isOn) return ROUTE.gossip;
     this.leaders.update();
     if (urgency === URGENCY.joinOwn || urgency === URGENCY.joinPassedOn) this.noteJoins(nowMs, 1);
-    if (urgency === URGENCY.gonePassedOn) this.#gone.note(nowMs);
+    if (urgency === URGENCY.gonePassedOn) this.#gone.note(nowMs, count);
     const slice = this.leaders.isLeader ? ROUTE.slice : 0;
     if (urgency === URGENCY.own || urgency === URGENCY.joinOwn) return slice | ROUTE.leaders | ROUTE.gossip;
     const needsGossip = !this.isRepaired || (urgency === URGENCY.gonePassedOn && this.#isMassFailure(nowMs));
     return slice | (needsGossip ? ROUTE.gossip : 0);
   }
 
-  send(nowMs: number, route: number, message: Uint8Array): boolean {
+  send(nowMs: number, route: number, message: Uint8Array, isDeath: boolean): boolean {
     const toLeaders = (route & ROUTE.leaders) === 0 || this.#twoHop.add(nowMs, 'leaders', message);
-    return ((route & ROUTE.slice) === 0 || this.#twoHop.add(nowMs, 'slice', message)) && toLeaders;
+    return ((route & ROUTE.slice) === 0 || this.#twoHop.add(nowMs, 'slice', message, isDeath)) && toLeaders;
   }
 
   /**
@@ -134,7 +133,7 @@ export class FastPath implements UrgentPath {
    */
   #isMassFailure(nowMs: number): boolean {
     const isMany = this.#gone.isMany(nowMs, this.#context.scope.memberCount, MASS_DEATHS_MIN);
-    return isMany && this.#parts.queue.size < MASS_QUEUE_MAX;
+    return isMany && !this.#context.timers.isOverloaded && this.#parts.queue.size < MASS_QUEUE_MAX;
   }
 
   #countJoins(nowMs: number, count: number): void {

@@ -27,6 +27,8 @@ const PACKET_ATTEMPTS = 2;
 const LIST_MS = 2000;
 /** When the thread is overloaded (its timers fire late), a repair is postponed at most this many times in a row. */
 const SHED_MAX = 40;
+/** The longest wait for a batch of a slice leader, ms. */
+const BATCH_MS = 20_000;
 
 interface RepairParts {
   readonly context: Context;
@@ -139,7 +141,8 @@ export class RingRepair {
     // Use a timer to compare again just after the next heartbeat. A heartbeat with unchanged digests is not decoded, so
     // it would not trigger a comparison itself.
     const nextMs = heartbeatMs + this.#context.config.ringIntervalMs + SETTLE_MS / 10;
-    this.#tickAt(nextMs > nowMs ? nextMs : nowMs + SETTLE_MS);
+    // A late timer backs off, because every member has such a timer in a mass failure.
+    this.#tickAt(Math.max(nextMs > nowMs ? nextMs : nowMs + SETTLE_MS, nowMs + Math.min(lateMs, UNSETTLED_MS / 2)));
     const due = differing.filter(([, mismatch]) => mismatch.isDue(nowMs, heartbeatMs));
     if (due.length === 0 || this.#shedding.sheds(lateMs)) return;
     for (const [id, mismatch] of due) {
@@ -212,10 +215,12 @@ export class RingRepair {
   }
 
   #repairList(nowMs: number): void {
-    const { joinBurst, stats, unverified } = this.#context;
+    const { joinBurst, stats, timers, unverified } = this.#context;
     const { checks, leaders, outbox } = this.#parts;
     const list = this.#list;
     leaders?.update();
+    // Under overload, the difference is probably a batch that a leader is still holding or releasing (see SlicePacing).
+    if (leaders?.hasSlices && timers.isOverloaded && list.ageMs(nowMs) < BATCH_MS) return;
     // Two conditions rule out a state exchange. One is a cluster in which more than a few members lack the fast profile
     // (see SliceLeaders.isMixed), because gossip may still bring the updates there.
     //

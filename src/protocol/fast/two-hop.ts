@@ -5,6 +5,7 @@ import { UpdateBatch } from '../packets/update-batch.ts';
 import type { Context } from '../table/context.ts';
 import { CatchUp } from './catch-up.ts';
 import type { SliceLeaders } from './slice-leaders.ts';
+import { SlicePacing } from './slice-pacing.ts';
 
 /**
  * The pause between two packets of a leader to its slice (see SliceLeaders), ms. Updates that arrive meanwhile are sent
@@ -41,6 +42,7 @@ export class TwoHop {
   readonly #outbox: Outbox;
   readonly #leaders: SliceLeaders;
   readonly #batches: Partial<Record<Audience, UpdateBatch>> = {};
+  #pacing: SlicePacing | undefined;
   #isWaiting = false;
   #isPaused = false;
   #pauseMs = PAUSE_MS;
@@ -57,8 +59,12 @@ export class TwoHop {
   }
 
   /** Queues an update for `audience` and schedules its sending. Returns false when that audience's batch is full. */
-  add(nowMs: number, audience: Audience, message: Uint8Array): boolean {
+  add(nowMs: number, audience: Audience, message: Uint8Array, isDeath = false): boolean {
     this.#plan(nowMs);
+    if (audience === 'slice') {
+      this.#pacing ??= new SlicePacing(this.#context, this.#outbox);
+      this.#pacing.onQueued(nowMs, isDeath);
+    }
     this.#batches[audience] ??= new UpdateBatch();
     return this.#batches[audience].add(message, 0, message.length);
   }
@@ -70,13 +76,25 @@ export class TwoHop {
       this.#pauseMs = PAUSE_MS;
       return;
     }
-    this.#isWaiting = false;
     this.#isPaused = true;
+    const { leaders, slice } = this.#batches;
+    if (leaders?.isEmpty === false)
+      this.#context.stats.urgentPackets += leaders.send(this.#outbox, this.#leaders.firstHop());
+    const waitMs = slice && this.#pacing?.step(nowMs, lateMs, slice, () => this.#withNext(this.#leaders.followers()));
+    if (waitMs) {
+      this.#tickAt(nowMs + waitMs);
+      this.#sendBatches(undefined);
+      this.#catchUpNext(nowMs);
+      return;
+    }
+    this.#isWaiting = false;
     this.#tickAt(nowMs + Math.max(this.#pauseMs, busyPauseMs(lateMs)));
     this.#pauseMs = Math.min(2 * this.#pauseMs, isJoinRateHigh ? BURST_PAUSE_MAX_MS : PAUSE_MAX_MS);
-    this.#sendBatches();
+    this.#sendBatches(slice);
     this.#leaders.update();
-    if (this.#leaders.isLeader) this.#catchUp(nowMs);
+    if (!this.#leaders.isLeader) return;
+    this.#catchUpSlice(nowMs);
+    this.#catchUpNext(nowMs);
   }
 
   /**
@@ -84,7 +102,7 @@ export class TwoHop {
    */
   prepare(): void {
     this.#leaders.findFollowers();
-    // Record the current leader of the next slice, so that #catchUp() does not resend the recent deaths to it
+    // Record the current leader of the next slice, so that #catchUpNext() does not resend the recent deaths to it
     // needlessly. This is safe only while nothing is queued: no leader has died then, so any change of leader is due to
     // a join.
     if (!this.#isWaiting) this.#nextLeader = this.#leaders.nextLeader();
@@ -92,9 +110,8 @@ export class TwoHop {
 
   /** Call this when we have replaced a slice leader that is gone. */
   takeOver(nowMs: number): void {
-    this.#sliceCatchUp = this.#newCatchUp(nowMs);
-    this.#nextCatchUp = this.#newCatchUp(nowMs);
-    this.#plan(nowMs);
+    this.#sliceCatchUp = new CatchUp(this.#context, nowMs, this.#withNext(this.#leaders.followers()));
+    this.#catchUpSlice(nowMs);
   }
 
   #plan(nowMs: number): void {
@@ -113,32 +130,35 @@ export class TwoHop {
     if (!this.#leaders.isLeader) timers.prioritize(ms);
   }
 
-  /**
-   * Resends the recent deaths to our slice if we have just become its leader, and to the leader of the next slice if
-   * that leader is new.
-   */
-  #catchUp(nowMs: number): void {
+  /** Queues the recent deaths for our slice, if we have just become its leader. */
+  #catchUpSlice(nowMs: number): void {
+    if (this.#sliceCatchUp === undefined) return;
+    this.#batches.slice ??= new UpdateBatch();
+    if (this.#sliceCatchUp.fill(this.#batches.slice)) this.#sliceCatchUp = undefined;
+    this.#plan(nowMs);
+  }
+
+  /** Resends the recent deaths to the leader of the next slice, if that leader is new. */
+  #catchUpNext(nowMs: number): void {
     const next = this.#leaders.nextLeader();
     // Resend the deaths only if the next slice's previous leader has failed. If it was merely replaced by a member with
     // a lower rank, it has forwarded everything. Resending could then even do harm: the new leader may be back from a
     // partition, and would believe our outdated reports that the members on its side are dead.
     const hasFailed = this.#nextLeader >= 0 && this.#context.members.status(this.#nextLeader) > STATUS.suspect;
-    if (hasFailed) this.#nextCatchUp = this.#newCatchUp(nowMs);
+    const receivers = this.#withNext([]);
+    if (hasFailed) this.#nextCatchUp = new CatchUp(this.#context, nowMs, receivers);
     this.#nextLeader = next;
-    if (this.#sliceCatchUp?.send(this.#leaders.followers())) this.#sliceCatchUp = undefined;
-    if (this.#nextCatchUp?.send(next < 0 ? [] : [next])) this.#nextCatchUp = undefined;
-    if (this.#sliceCatchUp || this.#nextCatchUp) this.#plan(nowMs);
-  }
-
-  #newCatchUp(nowMs: number): CatchUp {
-    return new CatchUp(this.#context, this.#outbox, nowMs);
+    if (this.#nextCatchUp === undefined) return;
+    const batch = new UpdateBatch();
+    if (this.#nextCatchUp.fill(batch)) this.#nextCatchUp = undefined;
+    else this.#plan(nowMs);
+    this.#context.stats.urgentPackets += batch.send(this.#outbox, receivers);
   }
 
   /** A member that gets both updates and records gets them in one packet, and so handles them in one turn. */
-  #sendBatches(): void {
+  #sendBatches(slice: UpdateBatch | undefined): void {
     const { members, stats } = this.#context;
-    const { leaders, slice, replicas } = this.#batches;
-    if (leaders?.isEmpty === false) stats.urgentPackets += leaders.send(this.#outbox, this.#leaders.firstHop());
+    const { replicas } = this.#batches;
     const hasRecords = replicas?.isEmpty === false;
     const getsRecords = (slot: number): boolean => hasRecords && (members.ext(slot) & EXT.state) !== 0;
     if (hasRecords) {
@@ -147,7 +167,11 @@ export class TwoHop {
     }
     if (slice?.isEmpty !== false) return;
     const others = this.#leaders.followers().filter((slot) => !getsRecords(slot));
+    stats.urgentPackets += slice.send(this.#outbox, this.#withNext(others));
+  }
+
+  #withNext(followers: number[]): number[] {
     const next = this.#leaders.nextLeader();
-    stats.urgentPackets += slice.send(this.#outbox, next < 0 ? others : [...others, next]);
+    return next < 0 ? followers : [...followers, next];
   }
 }

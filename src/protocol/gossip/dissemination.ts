@@ -91,6 +91,15 @@ export class Dissemination {
     }
   }
 
+  /** Like forwardEntry(), for consecutive deaths. Returns false when the caller must forward each separately. */
+  forwardDeaths(slots: Int32Array): boolean {
+    const { members, scope, timers } = this.#context;
+    if (scope.isRelay || this.#urgent.route(timers.nowMs, URGENCY.gonePassedOn, 0) !== 0) return false;
+    this.#urgent.route(timers.nowMs, URGENCY.gonePassedOn, slots.length);
+    for (let i = 0; i < slots.length && !this.#queue.isEmpty; i++) this.#queue.drop(members.nameId(slots[i] as number));
+    return true;
+  }
+
   /**
    * Like forwardAlive(), for consecutive metadata changes in the table's list of changes. `first` is the index of the
    * first change, and `slots` are their members. Returns false when the caller must encode each update separately.
@@ -205,10 +214,16 @@ export class Dissemination {
    * True when an update should also be gossiped. Normally its `route` decides that. But an update from another zone is
    * not gossiped when RingRepair would make up for its loss anyway. Several relays of our zone receive each such update
    * (see Zones), and a backlog would build up if all of them gossiped it.
+   *
+   * The same holds for our own accusations under overload. The leaders then batch deaths (see SlicePacing), and each
+   * member that got one earlier would start a repair.
    */
   #isGossiped(slot: number, route: number): boolean {
-    const isRelayed = (route & ROUTE.leaders) !== 0 && !this.#context.scope.has(slot);
-    return (route & ROUTE.gossip) !== 0 && !(isRelayed && this.#urgent.isRepaired);
+    const { members, scope, timers } = this.#context;
+    if ((route & ROUTE.gossip) === 0) return false;
+    if ((route & ROUTE.leaders) === 0 || !this.#urgent.isRepaired) return true;
+    const isAccusation = members.status(slot) === STATUS.suspect || members.status(slot) === STATUS.dead;
+    return scope.has(slot) && !(isAccusation && timers.isOverloaded);
   }
 
   /**
@@ -219,7 +234,8 @@ export class Dissemination {
     const { kernels, members, timers } = this.#context;
     const { u8 } = kernels.queue;
     this.#forward?.pass(slot, u8, start, end);
-    if (this.#urgent.send(timers.nowMs, route, u8.subarray(start, end)) && !this.#isGossiped(slot, route)) {
+    const isDeath = members.status(slot) === STATUS.dead;
+    if (this.#urgent.send(timers.nowMs, route, u8.subarray(start, end), isDeath) && !this.#isGossiped(slot, route)) {
       this.#unqueue(slot);
       return;
     }

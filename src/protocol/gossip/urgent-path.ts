@@ -25,10 +25,10 @@ export interface UrgentPath {
   readonly isRepaired: boolean;
   /** True when updates about this member may take the urgent path. */
   covers(slot: number): boolean;
-  /** The ROUTE bits of a new update with this URGENCY. */
-  route(nowMs: number, urgency: number): number;
+  /** The ROUTE bits of `count` new updates with this URGENCY. */
+  route(nowMs: number, urgency: number, count?: number): number;
   /** Sends a message on the routes other than gossip. Returns false when there is no space for it. */
-  send(nowMs: number, route: number, message: Uint8Array): boolean;
+  send(nowMs: number, route: number, message: Uint8Array, isDeath: boolean): boolean;
   /** Takes over the announcement of a new member. Returns false when the caller must route the update itself. */
   takeJoin(nowMs: number, slot: number, urgency: number): boolean;
   /** Records `count` joins that we learned of from a member list. It does not announce them: other members do that. */

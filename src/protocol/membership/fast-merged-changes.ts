@@ -1,5 +1,6 @@
 import { CHANGE_KIND } from '../../kernels/contract.ts';
-import { STATUS } from '../../wire/constants.ts';
+import { JOURNAL } from '../../kernels/layout.ts';
+import { EVIDENCE } from '../../wire/constants.ts';
 import type { Dissemination } from '../gossip/dissemination.ts';
 import { URGENCY, type UrgentPath } from '../gossip/urgent-path.ts';
 import type { Context } from '../table/context.ts';
@@ -8,8 +9,9 @@ import type { SuspicionTimers } from './detector-port.ts';
 import { isGone, isRefutation, type MemberEvents } from './member-events.ts';
 import type { TableWatcher } from './membership.ts';
 
-/** A scratch object that all engines of a thread share. It is valid only during one call. */
+/** Scratch objects that all engines of a thread share. They are valid only during one call. */
 const entry = new JournalEntry();
+const runSlots = new Int32Array(JOURNAL.entries);
 
 interface FastMergedParts {
   readonly context: Context;
@@ -41,9 +43,12 @@ export class FastMergedChanges {
     const unread = takeUnread(table);
     if (unread === 0) return false;
     const end = journalEnd(table);
-    for (let n = end - unread; n < end; n++) {
-      context.scope.onMemberChange(entry.of(table, n).slot);
-      if (entry.kind === CHANGE_KIND.dead) this.#onGone(nowMs);
+    for (let n = end - unread; n < end; ) {
+      const deaths = this.#onDeaths(nowMs, n, end);
+      n += deaths;
+      if (deaths > 0) continue;
+      context.scope.onMemberChange(entry.of(table, n++).slot);
+      if (entry.kind === CHANGE_KIND.dead) this.#onLeave(nowMs);
       else this.#onAlive(nowMs);
     }
     context.config.memberLog?.copy();
@@ -52,17 +57,34 @@ export class FastMergedChanges {
   }
 
   /**
-   * Handles the death or leave of a member that is neither our ring neighbour nor the leader of our member group (see
-   * SliceLeaders). It avoids reading the member's row, because with thousands of engines that read would be a cache
-   * miss.
+   * Handles the consecutive deaths at the start of the entries [first, end) in one step, and returns their number. None
+   * is about our ring neighbour or our slice leader. It avoids reading the members' rows, because with thousands of
+   * engines each read would be a cache miss.
    */
-  #onGone(nowMs: number): void {
+  #onDeaths(nowMs: number, first: number, end: number): number {
     const { context, events, updates } = this.#parts;
-    const { joinBurst, members, suspicionLog } = context;
-    joinBurst.onGone(nowMs, entry.slot);
+    const { joinBurst, kernels, scope, stats, suspicionLog } = context;
+    const { timeMs } = entry.of(kernels.table, first);
+    let count = 0;
+    while (first + count < end && entry.of(kernels.table, first + count).isDeath) {
+      runSlots[count++] = entry.slot;
+      joinBurst.onGone(nowMs, entry.slot);
+      suspicionLog.failed(timeMs, entry.nameId, entry.accuser);
+      if ((entry.evidence & EVIDENCE.crashed) !== 0) stats.membersCrashed++;
+    }
+    if (count === 0) return 0;
+    const slots = runSlots.subarray(0, count);
+    scope.onMemberChanges(slots);
+    if (!updates.forwardDeaths(slots))
+      for (let i = 0; i < count; i++) updates.forwardEntry(entry.of(kernels.table, first + i), URGENCY.gonePassedOn);
+    events.onRun('dead', slots);
+    return count;
+  }
+
+  #onLeave(nowMs: number): void {
+    const { context, events, updates } = this.#parts;
+    context.joinBurst.onGone(nowMs, entry.slot);
     updates.forwardEntry(entry, URGENCY.gonePassedOn);
-    if (entry.status === STATUS.dead)
-      suspicionLog.failed(entry.timeMs, members.textOf(entry.nameId), members.textOf(entry.accuser));
     events.onGone(entry, entry.evidence);
   }
 

@@ -39,8 +39,8 @@ export class MemberEvents {
     this.#noteStall(slot, flags);
   }
 
-  /** Reports the same event for many members at once: joins from a received member list, or metadata updates. */
-  onRun(type: 'join' | 'update', slots: Int32Array): void {
+  /** Reports the same event for many members at once: joins from a member list, metadata updates, or deaths. */
+  onRun(type: 'join' | 'update' | 'dead', slots: Int32Array): void {
     const { config, emit, noteMemberChanges, stats } = this.#context;
     stats.memberEvents[type] += slots.length;
     noteMemberChanges(slots, type);

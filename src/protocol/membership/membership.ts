@@ -6,7 +6,7 @@ import { encodeDead } from '../../wire/messages.ts';
 import { countReject } from '../base/stats.ts';
 import type { Dissemination } from '../gossip/dissemination.ts';
 import { URGENCY, type UrgentPath } from '../gossip/urgent-path.ts';
-import type { DirectUpdates } from '../packets/direct-updates.ts';
+import { type DirectUpdates, UPDATE_BYTES_MAX } from '../packets/direct-updates.ts';
 import type { UpdateQueue } from '../packets/update-queue.ts';
 import { JOINS, slotsOfRun, UPDATES } from '../table/change-runs.ts';
 import { ChangeView } from '../table/change-view.ts';
@@ -207,19 +207,32 @@ export class Membership {
     return members.status(slot) === STATUS.left;
   }
 
-  /** Applies a message that has already been validated. */
-  learn(nowMs: number, message: Uint8Array): void {
+  /** Applies validated messages, many in each call of the table. Each is copied before the next is requested. */
+  learn(nowMs: number, messages: Iterable<Uint8Array>): void {
     const { codec } = this.#context.kernels;
-    codec.u8.set(message, codec.inboxOffset);
-    this.#mergeOne(nowMs, codec.inboxOffset + message.length, 0);
+    let [count, top] = [0, 0];
+    for (const message of messages) {
+      codec.u8.set(message, codec.inboxOffset + top);
+      addPacket(codec, count++, top, message.length);
+      top += message.length;
+      if (count < codec.packetCapacity && top + UPDATE_BYTES_MAX <= codec.inboxBytes) continue;
+      this.#mergeInbox(nowMs, count);
+      [count, top] = [0, 0];
+    }
+    if (count > 0) this.#mergeInbox(nowMs, count);
   }
 
   /** Applies the message that is in the codec's inbox and ends at `end`. */
   #mergeOne(nowMs: number, end: number, flags: number, cause = OWN): void {
     const { codec } = this.#context.kernels;
     addPacket(codec, 0, 0, end - codec.inboxOffset);
-    const records = codec.index(1);
-    assert(records === 1, 'the message is valid');
+    this.#mergeInbox(nowMs, 1, flags, cause);
+  }
+
+  #mergeInbox(nowMs: number, messages: number, flags = 0, cause = OWN): void {
+    const { codec } = this.#context.kernels;
+    const records = codec.index(messages);
+    assert(records === messages, 'the messages are valid');
     this.#merge(nowMs, codec, 0, records, flags, cause, 0);
   }
 

@@ -19,6 +19,8 @@ export const SEND = {
   extended: 4,
   /** Send the same bytes as the previous message, to another receiver. */
   again: 8,
+  /** The message is a whole datagram from encoded(). */
+  encoded: 16,
 } as const;
 
 /** The overhead of a compound message, bytes: for its header, and for each message in it (protocol §2). */
@@ -96,8 +98,8 @@ export class Outbox {
   }
 
   /** Encodes a message as a packet of its own, without piggybacked updates. */
-  encoded(message: Uint8Array): Uint8Array {
-    return this.#envelope.encode(message, false);
+  encoded(message: Uint8Array, hasCrc = false): Uint8Array {
+    return this.#envelope.encode(message, hasCrc);
   }
 
   /** The bytes available for updates in a gossip packet, after the compound header and the packet's overhead. */
@@ -118,6 +120,16 @@ export class Outbox {
       more = SEND.again;
     }
     this.top = end;
+  }
+
+  /** Sends datagrams from encoded() to one member. */
+  sendEncoded(datagrams: readonly Uint8Array[], slot: number): void {
+    const to = this.#context.members.address(slot);
+    for (const datagram of datagrams) {
+      this.reserve(datagram.length);
+      this.bytes.set(datagram, this.top);
+      this.commit(this.top + datagram.length, to, SEND.encoded);
+    }
   }
 
   /** Sends the member a gossip packet, which contains only updates, if any are queued (protocol §14.1). */
@@ -173,7 +185,8 @@ export class Outbox {
   }
 
   #sendAlone(buffer: OutboxBuffer, index: number, flags: number): Transmit {
-    if ((flags & SEND.again) === 0)
+    if ((flags & SEND.encoded) !== 0) buffer.encoded = messageOn(buffer, index);
+    else if ((flags & SEND.again) === 0)
       buffer.encoded = this.#envelope.encode(messageOn(buffer, index), (flags & SEND.crc) !== 0);
     return { to: buffer.addresses[index] as Address, bytes: buffer.encoded };
   }

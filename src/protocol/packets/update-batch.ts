@@ -46,10 +46,31 @@ export class UpdateBatch {
    * get the same bytes. Returns the number of packets.
    */
   send(outbox: Outbox, slots: readonly number[]): number {
+    let packets = 0;
+    if (slots.length > 0)
+      this.#pack(outbox, (end) => {
+        outbox.commitToAll(end, slots, SEND.crc);
+        packets += slots.length;
+      });
+    this.#clear();
+    return packets;
+  }
+
+  /** Like send(), but returns the datagrams for Outbox.sendEncoded(). */
+  encode(outbox: Outbox): Uint8Array[] {
+    const datagrams: Uint8Array[] = [];
+    this.#pack(outbox, (end) =>
+      datagrams.push(new Uint8Array(outbox.encoded(outbox.bytes.subarray(outbox.top, end), true))),
+    );
+    this.#clear();
+    return datagrams;
+  }
+
+  /** Writes each packet at `outbox.top`, and passes its end to `take`. */
+  #pack(outbox: Outbox, take: (end: number) => void): void {
     const capacity = outbox.updateCapacity;
     const parts = this.#parts;
-    let packets = 0;
-    for (let first = 0, next = 0; first < parts.length && slots.length > 0; first = next) {
+    for (let first = 0, next = 0; first < parts.length; first = next) {
       let bytes = 0;
       do bytes += PART_BYTES + (parts[next++] as Uint8Array).length;
       while (
@@ -58,12 +79,12 @@ export class UpdateBatch {
         bytes + PART_BYTES + (parts[next] as Uint8Array).length <= capacity
       );
       outbox.reserve(COMPOUND_HEADER_BYTES + bytes);
-      const end = encodeCompound(outbox.bytes, outbox.top, parts.slice(first, next));
-      outbox.commitToAll(end, slots, SEND.crc);
-      packets += slots.length;
+      take(encodeCompound(outbox.bytes, outbox.top, parts.slice(first, next)));
     }
+  }
+
+  #clear(): void {
     this.#bytes = 0;
     this.#parts.length = 0;
-    return packets;
   }
 }

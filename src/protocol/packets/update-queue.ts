@@ -25,6 +25,7 @@ export class UpdateQueue {
    */
   #markedFrom = 0;
   #markedEnd = 0;
+  #marked = 0;
   /**
    * False when the queue is certainly empty. Most members have no updates, and this flag saves them a read of the
    * queue's memory.
@@ -48,7 +49,7 @@ export class UpdateQueue {
 
   /** Number of entries, without the updates of the present turn. */
   get size(): number {
-    return queueCounter(this.#context.kernels.queue, 'entries');
+    return queueCounter(this.#context.kernels.queue, 'entries') + this.#marked;
   }
 
   /**
@@ -92,6 +93,7 @@ export class UpdateQueue {
   mark(change: ChangeView, transmits: number): void {
     change.markUpdates(transmits);
     this.#markedEnd = change.index + 1;
+    this.#marked++;
   }
 
   /**
@@ -105,6 +107,7 @@ export class UpdateQueue {
     const end = this.#markedEnd;
     let next = this.#forwardFrom(codec, this.#markedFrom, false);
     this.#markedFrom = end;
+    this.#marked = 0;
     while (next < end && this.#ensureCapacity(end - next, (end - next) * UPDATE_BYTES + BLOCK_BYTES_MAX))
       next = this.#forwardFrom(codec, next, false);
     if (next < end) this.#forwardFrom(codec, next, true);

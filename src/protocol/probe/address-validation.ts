@@ -140,7 +140,7 @@ export class AddressValidation {
     if (!candidate.isThere) {
       this.#context.stats.newcomersRefused++;
       candidate.onSilence?.();
-    } else for (const update of candidate.updates) this.#membership.learn(nowMs, update);
+    } else this.#membership.learn(nowMs, candidate.updates);
   }
 
   /** True when this alive message would make us send packets to an address where no member was until now. */

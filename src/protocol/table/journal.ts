@@ -1,6 +1,7 @@
 // Reads the journal in which the member table notes its changes (JOURNAL in kernels/layout.ts).
-import type { MemberTable } from '../../kernels/contract.ts';
+import { CHANGE_KIND, type MemberTable } from '../../kernels/contract.ts';
 import { JOURNAL, TABLE } from '../../kernels/layout.ts';
+import { STATUS } from '../../wire/constants.ts';
 
 const double = new Float64Array(1);
 const halves = new Uint32Array(double.buffer);
@@ -26,6 +27,11 @@ export function takeUnread({ u32 }: MemberTable): number {
   return unread;
 }
 
+/** How many more changes the fast path can merge before the engine has to read them. */
+export function journalRoom({ u32 }: MemberTable): number {
+  return JOURNAL.entries - (u32[TABLE.unread >>> 2] as number);
+}
+
 /** When the set of living members last changed, through a join, a failure or a leave. */
 export function changedMs({ u32 }: MemberTable): number {
   return doubleAt(u32, TABLE.changedMs);
@@ -45,6 +51,9 @@ export class JournalEntry {
   /** CHANGE_KIND; 0 for an entry that was never written. */
   get kind(): number {
     return this.#byte(JOURNAL.kind);
+  }
+  get isDeath(): boolean {
+    return this.kind === CHANGE_KIND.dead && this.status === STATUS.dead;
   }
   get prevStatus(): number {
     return this.#byte(JOURNAL.prevStatus);

@@ -28,7 +28,8 @@ export class SuspicionLog {
   /**
    * A ring buffer of SUSPICIONS_KEPT entries, each of which takes STRIDE array elements. An entry has one of two forms.
    * If this node suspected the member, it is a Suspicion object. If the member was declared dead without a suspicion
-   * here, it is three plain values: the member's name, its accuser, and when we heard of the death.
+   * here, it is three plain values: the member's name, its accuser, and when we heard of the death. The names may
+   * be name ids until the next keepNames().
    *
    * The second form is the usual one, and avoids an allocation. In a mass failure every survivor logs every failed
    * member, and an object per entry would cost more than the rest of the work.
@@ -39,9 +40,9 @@ export class SuspicionLog {
    * True when a suspicion has ended since the last keepNames(), so that its entry may still lack the suspect's name.
    */
   #hasUnnamed = false;
-  readonly #members: Pick<TableView, 'name'>;
+  readonly #members: Pick<TableView, 'name' | 'textOf'>;
 
-  constructor(self: string, members: Pick<TableView, 'name'>) {
+  constructor(self: string, members: Pick<TableView, 'name' | 'textOf'>) {
     this.#self = self;
     this.#members = members;
   }
@@ -78,7 +79,7 @@ export class SuspicionLog {
     if (suspicion === undefined || suspicion.number < this.#count - SUSPICIONS_KEPT) {
       if (outcome !== 'failed') return;
       const name = this.#members.name(slot);
-      this.failed(nowMs, name, by ?? name);
+      this.#add(name, by ?? name, nowMs);
       return;
     }
     this.#hasUnnamed = true;
@@ -96,17 +97,24 @@ export class SuspicionLog {
   keepNames(): void {
     if (!this.#hasUnnamed) return;
     this.#hasUnnamed = false;
-    for (const entry of this.#entries)
+    for (let at = 0; at < this.#entries.length; at += STRIDE) {
+      const entry = this.#entries[at];
       if (typeof entry === 'object' && entry.outcome !== 'waiting') entry.name ||= this.#members.name(entry.slot);
+      if (typeof entry !== 'number') continue;
+      this.#entries[at] = this.#members.textOf(entry);
+      this.#entries[at + 1] = this.#members.textOf(this.#entries[at + 1] as number);
+    }
   }
 
   /** Records that a member was declared dead without a suspicion at this node. */
-  failed(nowMs: number, name: string, by: string): void {
-    this.#add(name, by, nowMs);
+  failed(nowMs: number, nameId: number, accuserId: number): void {
+    this.#hasUnnamed = true;
+    this.#add(nameId, accuserId, nowMs);
   }
 
   /** All suspicions, the latest first. */
   list(nowMs: number): readonly SuspicionRecord[] {
+    this.keepNames();
     const records: SuspicionRecord[] = [];
     for (let n = this.#count - 1; n >= Math.max(0, this.#count - SUSPICIONS_KEPT); n--) {
       const record = this.#recordAt((n % SUSPICIONS_KEPT) * STRIDE);
@@ -115,7 +123,7 @@ export class SuspicionLog {
     return records;
   }
 
-  #add(entry: Suspicion | string, by: string, heardMs: number): void {
+  #add(entry: Suspicion | string | number, by: string | number, heardMs: number): void {
     // Allocate the whole array at once. Growing it step by step would leave twice its size as garbage.
     if (this.#count === 0) this.#entries = new Array(SUSPICIONS_KEPT * STRIDE).fill('');
     const at = (this.#count++ % SUSPICIONS_KEPT) * STRIDE;
