@@ -29,6 +29,7 @@
 #ifdef __linux__
 #include "binding/aes_gcm.hpp"
 #include "binding/descriptors.hpp"
+#include "binding/huge_pages.hpp"
 #include "binding/notify.hpp"
 #include "binding/udp.hpp"
 #endif
@@ -50,6 +51,7 @@ class HearsayAddon : public Napi::Addon<HearsayAddon> {
     binding::register_aes_gcm(env, data_, exports);
     binding::register_udp(env, data_, exports);
     binding::register_descriptors(env, exports);
+    binding::register_huge_pages(env, exports);
     binding::register_notify(env, exports);
 #endif
   }

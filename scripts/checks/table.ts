@@ -1,4 +1,5 @@
 // All checks, by tier and in the order in which they start. schedule.ts explains the fields.
+import { SCENARIOS } from '../../src/loadtest/scenarios.ts';
 import { PURE_FOLDERS } from '../test-folders.ts';
 import { changedFiles, testsOf } from './changes.ts';
 import { ACTORS, CALLS, MAPS, MEMBERSHIP, MESSAGES } from './features.ts';
@@ -96,9 +97,13 @@ function release(): Check[] {
     row('isolation', 'alone', 15, make('isolation'), engine),
     row('watchers', 'alone', 15, make('watchers'), product),
     row('racks-return-apart', 'alone', 15, make('chaos', '--only racks-return-apart'), engine),
+    row('short-outages', 'alone', 15, make('chaos', '--only short-outages'), library),
     row('services', 'alone', 15, make('services', '--instances 20'), engine),
     row('shards', 'alone', 15, make('shards'), library),
     row('detection', 'alone', 20, make('detection', '--gate --runs 3'), engine),
+    ...SCENARIOS.map(({ name }) =>
+      row(`loadtest-${name}`, 'alone', 15, make('loadtest', `--nodes 1000 --scenario ${name}`), engine),
+    ),
 
     row('node-22-js', 'busy', 60, `export HEARSAY_BACKEND=js; ${onOtherNode(22)}`, tests),
     row('node-24', 'busy', 60, onOtherNode(24), { ...tests, after: 'node-22-js' }),

@@ -1,3 +1,4 @@
+import { nanos } from '../bench/format.ts';
 import type { CaseResult } from '../bench/harness.ts';
 import { quantile } from '../bench/quantile.ts';
 import { KILLED_SHARE, type LoadRound } from '../loadtest/compare.ts';
@@ -59,13 +60,17 @@ export function summaryPage(
   where: string,
   warnings: readonly string[],
 ): string {
-  const cases = results.flatMap(({ suite, name, ratio }) => (ratio ? { name, ...ratio, basis: suite } : []));
+  const cases = results.flatMap(({ suite, name, ratio, timings: { js, native } }) =>
+    ratio && js && native
+      ? { name: `${suite}: ${name}`, ...ratio, basis: `${nanos(js.medianNs)} / ${nanos(native.medianNs)}` }
+      : [],
+  );
   return `${pageHead('hearsay bench')}
 <h1>The addon beside TypeScript</h1>
 <p class="note">${escapeHtml(where)}. ${MEANING} Bars begin at 1, on a logarithmic scale, and thin lines show the range.</p>
 ${warnings.map((text) => `<p class="bad">Warning: ${escapeHtml(text)}.</p>`).join('')}
 ${chart(summary, 'median of')}
-${cases.length > 0 ? `<h2>Each case</h2>\n${chart(cases, 'suite')}` : ''}
+${cases.length > 0 ? `<h2>Each case</h2>\n${chart(cases, 'ns per operation: TypeScript / addon')}` : ''}
 </body></html>
 `;
 }

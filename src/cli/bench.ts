@@ -39,7 +39,7 @@ export function benchCommand(): Command {
     .argument('[filter]', 'only cases whose "suite/name" contains this text', knownFilter)
     .option('--cases', 'print each case, as with a filter or a pipe')
     .option('--json', 'print the results as JSON, and the progress on standard error')
-    .option('--html <file>', 'draw the ratios in this file', outputFile)
+    .option('--html <file>', 'draw the ratios and times in this file', outputFile)
     .option('--round-ms <ms>', `time per backend in each of ${ROUNDS} rounds`, integer(0, 1000), 15)
     .option('--nodes <number>', 'nodes of the load test', integer(10, 10_000), 1000)
     .option('--load-rounds <number>', 'runs of the load test per backend', integer(0, 100), 3)

@@ -5,13 +5,16 @@ import { type Backend, chooseBackend } from '../kernels/backend.ts';
 import { htmlReport } from '../loadtest/html.ts';
 import { type BroadcastReport, type LoadTestReport, problemOf, type Quantiles } from '../loadtest/report.ts';
 import { checkMemory, estimateBytes, runLoadTest, scenarioOf } from '../loadtest/run.ts';
-import { killing, SCENARIOS, type Scenario } from '../loadtest/scenarios.ts';
+import { DECLARATIONS_MS, killing, SCENARIOS, type Scenario, withLoss } from '../loadtest/scenarios.ts';
 import { simulateLoadTest } from '../loadtest/simulated.ts';
 import type { ProfileName } from '../protocol/base/config.ts';
+import { profileFor, type TuningValues } from '../protocol/base/tuning.ts';
 import { ZONES_MAX } from '../protocol/table/scope.ts';
 import { errorMessage } from '../util/error-message.ts';
 import { HearsayError } from '../util/errors.ts';
+import { VERSION } from '../util/version.ts';
 import { LoadTestProgress } from './loadtest-progress.ts';
+import { checkTuning, tuningPairs } from './loadtest-tuning.ts';
 import { EXIT_FAILED, EXIT_INTERRUPTED, integer, interruptSignal, outputFile, ratio } from './options.ts';
 import { many, pad, padLeft, seconds, Terminal } from './output/terminal.ts';
 
@@ -25,7 +28,9 @@ interface LoadTestCommandOptions {
   readonly duration: number;
   readonly settle: number;
   readonly rehearsal: boolean;
-  readonly profile: ProfileName;
+  readonly profile?: ProfileName;
+  readonly tuning?: Partial<TuningValues>;
+  readonly maxP99?: number;
   readonly start: 'acquainted' | 'join';
   readonly backend?: 'native' | 'js';
   readonly udp: 'auto' | 'dgram' | 'batched';
@@ -51,19 +56,19 @@ Every node has its own engine and its own loopback address (on macOS: port), and
 they talk through the kernel. Scenarios:
 ${SCENARIOS.map(({ name, what }) => `  ${name.padEnd(16)} ${what}`).join('\n')}
 Exit code 0: the scenario went as planned; 1: a node that was alive and
-reachable was declared dead, a killed one was not, or the nodes disagree; 2:
-wrong arguments, or too many nodes for this machine; 130: interrupted.`,
+reachable was declared dead, a killed one was not, the nodes disagree, or p99 is
+above --max-p99; 2: wrong arguments, or too many nodes for this machine; 130:
+interrupted.`,
     )
     .option('-n, --nodes <number>', 'nodes', integer(2, 100_000), 1000)
     .option('--scenario <name>', 'what happens', 'kill-1%')
     .addOption(
-      new Option('--kill <number or share>', 'kill so many at once ("10", "2%"), instead of a scenario').conflicts([
-        'loss',
+      new Option('--kill <number or share>', 'kill so many at once ("10", "2%"), instead of a scenario').conflicts(
         'scenario',
-      ]),
+      ),
     )
     .addOption(
-      new Option('--loss <share>', 'lose so many packets all the time ("1%"), instead of a scenario')
+      new Option('--loss <share>', 'lose so many packets all the time ("1%"), alone or with --kill')
         .argParser(ratio(0.9))
         .conflicts('scenario'),
     )
@@ -76,7 +81,16 @@ wrong arguments, or too many nodes for this machine; 130: interrupted.`,
     .option('--settle <seconds>', 'idle time before the scenario starts', integer(1, 600), 5)
     .option('--no-rehearsal', 'skip the JIT warm-up, in which spare nodes fail')
     .addOption(
-      new Option('--profile <name>', 'settings of all nodes').choices(['fast', 'lan', 'wan', 'local']).default('fast'),
+      new Option(
+        '--profile <name>',
+        'settings of all nodes (default: fast, or lan if --tuning sets the timing of SWIM)',
+      ).choices(['fast', 'lan', 'wan', 'local']),
+    )
+    .option('--tuning <name=value,...>', 'protocol values, as in the option `tuning` of a Cluster', tuningPairs)
+    .option(
+      '--max-p99 <ms>',
+      'exit with 1 if the p99 of the dead declarations or deliveries is higher',
+      integer(1, DECLARATIONS_MS),
     )
     .addOption(
       new Option('--start <how>', 'whether nodes know each other from the start, or join through the first')
@@ -114,12 +128,13 @@ export async function runLoadTestCommand(options: LoadTestCommandOptions): Promi
   const terminal = new Terminal(options.quiet === true || options.json === '-');
   const { bold, dim, red, yellow } = terminal.color;
   const threads = Math.min(options.threads ?? options.shards ?? availableParallelism(), options.nodes);
-  const { zones = 0 } = options;
+  const { zones = 0, tuning = {}, profile = profileFor(tuning) } = options;
   let scenario: Scenario;
   let backend: Backend;
   try {
     backend = chooseBackend(options.backend);
     scenario = chosen(options);
+    checkTuning(profile, tuning);
     checkMemory(options.nodes, process.platform, zones > 0);
   } catch (error) {
     if (!(error instanceof HearsayError)) throw error;
@@ -128,7 +143,7 @@ export async function runLoadTestCommand(options: LoadTestCommandOptions): Promi
   }
   const signal = interruptSignal();
   terminal.line(
-    `${bold('hearsay loadtest')}  ${options.nodes.toLocaleString('en-US')} nodes${zones > 0 ? ` in ${many(zones, 'zone')}` : ''}, profile ${options.profile}${options.keys ? ', encrypted' : ''}, ${options.simulate ? 'simulated' : `${threads} threads`}: ${scenario.what}`,
+    `${bold('hearsay loadtest')}  ${options.nodes.toLocaleString('en-US')} nodes${zones > 0 ? ` in ${many(zones, 'zone')}` : ''}, profile ${profile}${options.keys ? ', encrypted' : ''}, ${options.simulate ? 'simulated' : `${threads} threads`}: ${scenario.what}`,
   );
   terminal.line(dim(`  backend ${backend.name === 'native' ? 'native' : `TypeScript: ${backend.reason}`}`));
   terminal.line(dim(`  about ${(estimateBytes(options.nodes, zones > 0) / 2 ** 30).toFixed(1)} GiB of memory`));
@@ -139,8 +154,8 @@ export async function runLoadTestCommand(options: LoadTestCommandOptions): Promi
     report = await run({
       nodes: options.nodes,
       threads,
-      profile: options.profile,
-      tuning: {},
+      profile,
+      tuning,
       backend: options.backend,
       udp: options.udp,
       keys: options.keys === true,
@@ -169,40 +184,39 @@ export async function runLoadTestCommand(options: LoadTestCommandOptions): Promi
   if (report.differences) terminal.line(dim('\n  how these nodes differ from a Cluster'));
   for (const difference of report.differences ?? []) terminal.line(dim(`    ${difference}`));
   const where = `${cpus()[0]?.model.trim() ?? 'unknown CPU'}, ${cpus().length} cores, Node ${process.version}, ${new Date().toISOString().slice(0, 10)}.`;
-  if (options.html !== undefined) writeFileSync(options.html, htmlReport(report, where, backend.name));
-  const text = `${JSON.stringify({ command: 'loadtest', where, ...report }, undefined, 1)}\n`;
+  const problem = problemOf(report, options.maxP99);
+  const head = { command: 'loadtest', version: VERSION, backend: backend.name, where, tuning, problem };
+  if (options.html !== undefined) writeFileSync(options.html, htmlReport(report, where, backend.name, problem));
+  const text = `${JSON.stringify({ ...head, ...report }, undefined, 1)}\n`;
   if (options.json === '-') process.stdout.write(text);
   else if (options.json !== undefined) writeFileSync(options.json, text);
-  const problem = problemOf(report);
   if (problem === undefined) return 0;
   terminal.line(`  ${red(problem)}`);
   if (options.quiet) process.stderr.write(`hearsay: ${problem}\n`);
   return EXIT_FAILED;
 }
 
-function chosen({ kill, loss, scenario, nodes }: LoadTestCommandOptions): Scenario {
-  if (kill !== undefined) {
-    const match = /^(\d+|\d+(?:\.\d+)?(?=%))(%?)$/.exec(kill);
-    const count = match ? Math.round(Number(match[1]) * (match[2] === '%' ? nodes / 100 : 1)) : 0;
-    if (count < 1 || count >= nodes) {
-      throw new HearsayError(
-        'ERR_ARGUMENT_INVALID',
-        `--kill: expected a whole number from 1 to ${nodes - 1}, or a share of that many as "2%", got ${kill}`,
-      );
-    }
-    return killing(`kill-${kill}`, `${count === 1 ? '1 node is' : `${count} nodes are`} killed at once`, () => count);
+function chosen({ kill, loss, scenario: name, nodes, maxP99 }: LoadTestCommandOptions): Scenario {
+  const killed = kill === undefined ? undefined : killingOf(kill, nodes);
+  const scenario = loss === undefined ? (killed ?? scenarioOf(name)) : withLoss(loss, killed);
+  if (maxP99 === undefined || scenario.hasP99) return scenario;
+  const names = SCENARIOS.filter(({ hasP99 }) => hasP99).map((one) => one.name);
+  throw new HearsayError(
+    'ERR_ARGUMENT_INVALID',
+    `--max-p99: the scenario ${scenario.name} has no p99; expected --kill, or one of ${names.join(', ')}`,
+  );
+}
+
+function killingOf(kill: string, nodes: number): Scenario {
+  const match = /^(\d+|\d+(?:\.\d+)?(?=%))(%?)$/.exec(kill);
+  const count = match ? Math.round(Number(match[1]) * (match[2] === '%' ? nodes / 100 : 1)) : 0;
+  if (count < 1 || count >= nodes) {
+    throw new HearsayError(
+      'ERR_ARGUMENT_INVALID',
+      `--kill: expected a whole number from 1 to ${nodes - 1}, or a share of that many as "2%", got ${kill}`,
+    );
   }
-  if (loss !== undefined) {
-    return {
-      name: `loss-${(100 * loss).toFixed(1)}%`,
-      what: `${(100 * loss).toFixed(1)} % of the packets are lost`,
-      run: async (stage, ms) => {
-        stage.fault({ kind: 'loss', ratio: loss });
-        await stage.wait(ms);
-      },
-    };
-  }
-  return scenarioOf(scenario);
+  return killing(`kill-${kill}`, `${count === 1 ? '1 node is' : `${count} nodes are`} killed at once`, () => count);
 }
 
 /** One line for each entry of `times`. */
@@ -247,6 +261,11 @@ function print(terminal: Terminal, report: LoadTestReport): void {
   }
   if (report.broadcasts) printBroadcasts(terminal, report.broadcasts);
   if (report.refutedMs !== undefined) terminal.line(`  all had the refutations    after ${seconds(report.refutedMs)}`);
+  if (report.partition) {
+    const after = (ms?: number): string => (ms === undefined ? red('not in time') : `after ${seconds(ms)}`);
+    terminal.line(`  all detected the split     ${after(report.partition.detectMs)}`);
+    terminal.line(`  all saw all again          ${after(report.partition.healMs)}`);
+  }
   if (report.start === 'join') {
     const joined = report.joinMs === undefined ? red('not in time') : seconds(report.joinMs);
     terminal.line(`  all saw all after          ${joined}`);

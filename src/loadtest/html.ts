@@ -3,11 +3,15 @@ import { escapeHtml, HEIGHT, plot, WIDTH } from './plot.ts';
 import { type LoadTestReport, problemOf, type Quantiles } from './report.ts';
 
 /** A report as a single HTML file without external parts: tables, and plots as SVG. */
-export function htmlReport(report: LoadTestReport, where: string, backend: BackendName): string {
+export function htmlReport(
+  report: LoadTestReport,
+  where: string,
+  backend: BackendName,
+  problem = problemOf(report),
+): string {
   const { nodes, scenario, profile, shards: threads, packets, every, first } = report;
   const isSimulated = packets === 'simulated';
   const how = isSimulated ? 'simulated' : `${threads} thread${threads === 1 ? '' : 's'}, ${packets} UDP`;
-  const problem = problemOf(report);
   const title = `${count(nodes)} nodes, ${scenario}, profile ${profile}, ${backend === 'native' ? 'native' : 'TypeScript'} backend`;
   return `${pageHead(`hearsay loadtest: ${title}`)}
 <h1>${escapeHtml(title)}</h1>
@@ -51,13 +55,15 @@ function differenceList({ differences }: LoadTestReport): string {
 }
 
 /** Renders the table of the final state: how many members the nodes see, and how many live nodes were declared dead. */
-function ending({ joinMs, start, seen, live, accused, suspicions, refutations }: LoadTestReport): string {
-  const joined =
-    start === 'join'
-      ? `<tr><td>all saw all after</td><td>${joinMs === undefined ? 'not in time' : seconds(joinMs)}</td></tr>\n`
-      : '';
+function ending({ joinMs, partition, start, seen, live, accused, suspicions, refutations }: LoadTestReport): string {
+  const after = (what: string, ms: number | undefined): string =>
+    `<tr><td>${what} after</td><td>${ms === undefined ? 'not in time' : seconds(ms)}</td></tr>\n`;
+  const joined = start === 'join' ? after('all saw all', joinMs) : '';
+  const split = partition
+    ? after('all detected the split', partition.detectMs) + after('all saw all again', partition.healMs)
+    : '';
   const inTheEnd = seen.min === seen.max ? count(seen.min) : `${count(seen.min)} to ${count(seen.max)}`;
-  return `<table>${joined}<tr><td>live nodes in the end; each sees alive</td><td>${count(live)}; ${inTheEnd}</td></tr>
+  return `<table>${joined}${split}<tr><td>live nodes in the end; each sees alive</td><td>${count(live)}; ${inTheEnd}</td></tr>
 <tr><td>live nodes declared dead</td><td>${count(accused)}</td></tr>
 <tr><td>suspicions of live nodes, refutations heard</td><td>${count(suspicions)} / ${count(refutations)}</td></tr></table>`;
 }

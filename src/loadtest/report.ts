@@ -1,5 +1,5 @@
 import type { ProfileName } from '../protocol/base/config.ts';
-import type { BroadcastCounts } from './types.ts';
+import type { BroadcastCounts, PartitionTimes } from './types.ts';
 import { LATENCY_BUCKETS, type Sample } from './types.ts';
 
 export interface Quantiles {
@@ -24,6 +24,8 @@ export interface LoadTestReport {
   readonly joinMs: number | undefined;
   /** Time until every node had the refutations of false suspicions, ms; undefined in other scenarios. */
   readonly refutedMs?: number | undefined;
+  /** undefined in a scenario without a partition. */
+  readonly partition?: PartitionTimes | undefined;
   readonly killed: number;
   /** The time from the kill until the first dead declaration, ms. There is one sample per killed node. */
   readonly first: Quantiles | undefined;
@@ -113,6 +115,7 @@ export type Facts = Pick<
   | 'live'
   | 'joinMs'
   | 'refutedMs'
+  | 'partition'
   | 'killed'
   | 'verdictsExpected'
   | 'trace'
@@ -204,7 +207,7 @@ function broadcastsOf(samples: readonly Sample[], sent: number, live: number): B
 }
 
 /** Describes in a sentence what went wrong; undefined when nothing did. */
-export function problemOf(report: LoadTestReport): string | undefined {
+export function problemOf(report: LoadTestReport, p99MsMax = Number.POSITIVE_INFINITY): string | undefined {
   const { accused, broadcasts, joinMs, start, verdicts, verdictsExpected } = report;
   if (accused > 0) return `${accused === 1 ? '1 live node was' : `${accused} live nodes were`} declared dead`;
   if (verdicts < verdictsExpected)
@@ -212,7 +215,9 @@ export function problemOf(report: LoadTestReport): string | undefined {
   if (broadcasts && broadcasts.delivered !== broadcasts.expected)
     return `${broadcasts.delivered.toLocaleString('en-US')} deliveries of broadcasts, not ${broadcasts.expected.toLocaleString('en-US')}`;
   if (joinMs === undefined && start === 'join') return 'not all nodes saw all others in time';
-  return report.areAllAgreed ? undefined : 'in the end, not all nodes see exactly the live ones';
+  if (!report.areAllAgreed) return 'in the end, not all nodes see exactly the live ones';
+  const p99 = (broadcasts?.arrivals ?? report.every)?.p99 ?? 0;
+  return p99 > p99MsMax ? `p99 is ${p99} ms, above the limit of ${p99MsMax} ms` : undefined;
 }
 
 /** The minimum, mean and maximum number of members that a node sees, over the nodes of all threads. */

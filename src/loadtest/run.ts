@@ -14,7 +14,7 @@ import { hasOneLoopbackAddress } from './loopback.ts';
 import { LATE_MS_MAX, type LoadTestReport, processFacts, reportOf, viewOf } from './report.ts';
 import { JOIN_MS, SCENARIOS, type Scenario, type Stage } from './scenarios.ts';
 import { progressMemory } from './thread-progress.ts';
-import type { Fault, FromThread, Sample, ThreadInput, ToThread } from './types.ts';
+import type { Fault, FromThread, PartitionTimes, Sample, ThreadInput, ToThread } from './types.ts';
 import { haveOneDigest } from './view.ts';
 
 export interface LoadTestOptions {
@@ -147,6 +147,7 @@ export async function runLoadTest(options: LoadTestOptions): Promise<LoadTestRep
 
 class LoadFleet implements Stage {
   readonly nodes: number;
+  partition: PartitionTimes | undefined;
   readonly #options: LoadTestOptions;
   readonly #workers: Worker[] = [];
   readonly #killedNodes: KilledNodes;
@@ -211,6 +212,7 @@ class LoadFleet implements Stage {
       live: this.#killedNodes.live,
       joinMs: this.#joinMs,
       refutedMs: this.#refutedMs,
+      partition: this.partition,
       killed: this.#killedNodes.killed,
       broadcastsSent: this.#broadcasts,
       verdictsExpected: this.#killedNodes.expected,
@@ -223,6 +225,10 @@ class LoadFleet implements Stage {
   get #rehearses(): boolean {
     const { rehearse = false, scenario } = this.#options;
     return rehearse && !scenario.startsAlone && (scenario.rehearse !== undefined || this.#spares > 0);
+  }
+
+  get nowMs(): number {
+    return performance.now();
   }
 
   async joinAll(limitMs: number): Promise<void> {
@@ -272,6 +278,10 @@ class LoadFleet implements Stage {
       await delay(Math.min(SAMPLE_MS, left), undefined, { signal: this.#options.signal });
       await this.#observe();
     }
+  }
+
+  untilViewsShrink(limitMs: number, sum: number): Promise<boolean> {
+    return this.#until(limitMs, (samples) => samples.reduce((all, { view }) => all + view.sum, 0) <= sum);
   }
 
   async untilDeclared(limitMs: number): Promise<void> {

@@ -1,8 +1,11 @@
-import type { Fault } from './types.ts';
+import type { Fault, PartitionTimes } from './types.ts';
 
 /** What a scenario can do. */
 export interface Stage {
   readonly nodes: number;
+  readonly nowMs: number;
+  /** Set by a scenario with a partition, for the report. */
+  partition: PartitionTimes | undefined;
   /**
    * Kills nodes at the same moment. With `areDeclarationsExpected` (default) every live node should declare them
    * dead.
@@ -25,6 +28,8 @@ export interface Stage {
   untilDeclared(limitMs: number): Promise<void>;
   /** Waits until every live node sees exactly the live ones. Returns false when the time is over first. */
   untilViews(limitMs: number): Promise<boolean>;
+  /** Like untilViews(), until the members that the nodes see add up to at most `sum`. */
+  untilViewsShrink(limitMs: number, sum: number): Promise<boolean>;
 }
 
 export interface Scenario {
@@ -32,6 +37,8 @@ export interface Scenario {
   readonly what: string;
   /** True: the nodes do not know each other at the start. */
   readonly startsAlone?: boolean;
+  /** True when the report has a p99: of the dead declarations, or of the deliveries. */
+  readonly hasP99?: boolean;
   /**
    * Runs before the measurement, so that V8 has compiled the code. Default: some spare nodes fail.
    */
@@ -65,12 +72,40 @@ export function killing(name: string, what: string, share: (nodes: number) => nu
   return {
     name,
     what,
+    hasP99: true,
     run: async (stage) => {
       stage.kill(stage.pick(Math.max(1, Math.round(share(stage.nodes)))));
       await stage.untilDeclared(DECLARATIONS_MS);
       await stage.wait(5000);
     },
   };
+}
+
+/** Runs a scenario while a share of all packets is lost. */
+export function withLoss(ratio: number, scenario?: Scenario): Scenario {
+  const percent = (100 * ratio).toFixed(1);
+  return {
+    ...scenario,
+    name: `${scenario ? `${scenario.name}-` : ''}loss-${percent}%`,
+    what: `${scenario ? `${scenario.what}, while ` : ''}${percent} % of the packets are lost`,
+    run: (stage, durationMs) => {
+      stage.fault({ kind: 'loss', ratio });
+      return scenario ? scenario.run(stage, durationMs) : stage.wait(durationMs);
+    },
+  };
+}
+
+async function splitInHalf(stage: Stage, durationMs: number): Promise<void> {
+  const border = Math.floor(stage.nodes / 2);
+  const timed = async (wait: () => Promise<boolean>): Promise<number | undefined> => {
+    const fromMs = stage.nowMs;
+    return (await wait()) ? Math.round(stage.nowMs - fromMs) : undefined;
+  };
+  stage.fault({ kind: 'partition', border });
+  const detectMs = await timed(() => stage.untilViewsShrink(durationMs, border ** 2 + (stage.nodes - border) ** 2));
+  await stage.wait(durationMs - (detectMs ?? durationMs));
+  stage.fault(undefined);
+  stage.partition = { detectMs, healMs: await timed(() => stage.untilViews(VIEWS_MS)) };
 }
 
 function faulty(name: string, what: string, ratio: number, oneWay: boolean, periodMs: number): Scenario {
@@ -131,35 +166,17 @@ export const SCENARIOS: readonly Scenario[] = [
   {
     name: 'partition',
     what: 'half of the nodes cannot reach the other half, and then can again',
-    run: async (stage, durationMs) => {
-      stage.fault({ kind: 'partition', border: Math.floor(stage.nodes / 2) });
-      await stage.wait(durationMs);
-      stage.fault(undefined);
-      await stage.untilViews(VIEWS_MS);
-    },
+    run: splitInHalf,
   },
   {
     name: 'broadcast',
     what: 'one node after the other sends a message to all',
+    hasP99: true,
     rehearse: (stage) => sendBroadcasts(stage, REHEARSAL_BROADCASTS),
     run: (stage, durationMs) => sendBroadcasts(stage, Math.ceil(durationMs / broadcastMs(stage.nodes))),
   },
-  {
-    name: 'loss-1%',
-    what: 'one in a hundred packets is lost',
-    run: async (stage, durationMs) => {
-      stage.fault({ kind: 'loss', ratio: 0.01 });
-      await stage.wait(durationMs);
-    },
-  },
-  {
-    name: 'loss-5%',
-    what: 'one in twenty packets is lost',
-    run: async (stage, durationMs) => {
-      stage.fault({ kind: 'loss', ratio: 0.05 });
-      await stage.wait(durationMs);
-    },
-  },
+  { ...withLoss(0.01), name: 'loss-1%', what: 'one in a hundred packets is lost' },
+  { ...withLoss(0.05), name: 'loss-5%', what: 'one in twenty packets is lost' },
   faulty('flip-flop', 'one in a hundred nodes hears nothing, 20 s of 40 (Rapid, fig. 9)', 1, true, 20_000),
   faulty('loss-80%-some', 'one in a hundred nodes loses 80 % of its packets (Rapid, fig. 10)', 0.8, false, 0),
   {

@@ -12,7 +12,7 @@ import { type LoadTestReport, processFacts, reportOf, viewOf } from './report.ts
 import type { LoadTestOptions } from './run.ts';
 import { JOIN_MS, type Stage } from './scenarios.ts';
 import { Tally } from './tally.ts';
-import type { Fault, Sample } from './types.ts';
+import type { Fault, PartitionTimes, Sample } from './types.ts';
 import { haveOneDigest, viewOfTable, viewSizes } from './view.ts';
 import { zoneOfNode } from './zones.ts';
 
@@ -36,6 +36,7 @@ export async function simulateLoadTest(options: LoadTestOptions): Promise<LoadTe
 
 class SimulatedFleet implements Stage {
   readonly nodes: number;
+  partition: PartitionTimes | undefined;
   readonly #options: LoadTestOptions;
   readonly #simulation: Simulation;
   readonly #tally: Tally;
@@ -109,12 +110,17 @@ class SimulatedFleet implements Stage {
       live: this.#killedNodes.live,
       joinMs: this.#joinMs,
       refutedMs: this.#refutedMs,
+      partition: this.partition,
       killed: this.#killedNodes.killed,
       broadcastsSent: this.#broadcastsSent,
       verdictsExpected: this.#killedNodes.expected,
       trace: this.#trace,
       ...processFacts(began, measuredMs),
     });
+  }
+
+  get nowMs(): number {
+    return this.#simulation.nowMs;
   }
 
   async joinAll(limitMs: number): Promise<void> {
@@ -193,6 +199,10 @@ class SimulatedFleet implements Stage {
 
   async wait(ms: number): Promise<void> {
     await this.#drive(ms, () => false);
+  }
+
+  untilViewsShrink(limitMs: number, sum: number): Promise<boolean> {
+    return this.#drive(limitMs, () => this.#viewSizes.sum <= sum);
   }
 
   async untilDeclared(limitMs: number): Promise<void> {

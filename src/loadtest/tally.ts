@@ -88,14 +88,21 @@ export class Tally {
    */
   countJournal(observer: number, { names, table }: EngineKernels, first: number, atMs: number): number {
     const end = journalEnd(table);
+    // Deaths of nodes that were killed together and are already known to this thread are counted as a run.
+    let [run, runMs] = [0, Number.NaN];
     for (let n = first; n < end; n++) {
       const { kind, prevStatus, status } = entry.of(table, n);
       if (kind === CHANGE_KIND.alive && prevStatus === STATUS.suspect) this.#refutations++;
       else if (kind === CHANGE_KIND.suspect)
         this.#suspicions += Number(!this.isKilled(indexOfInterned(names, entry.nameId)));
-      else if (status === STATUS.dead && prevStatus <= STATUS.suspect)
-        this.#countDeclaration(observer, indexOfInterned(names, entry.nameId), entry.incarnation, atMs);
+      else if (status === STATUS.dead && prevStatus <= STATUS.suspect) {
+        const subject = indexOfInterned(names, entry.nameId);
+        if (run === 0) runMs = this.#killedAtMs[subject] as number;
+        if (this.#killedAtMs[subject] === runMs && this.#firsts[subject] !== -1) run++;
+        else this.#countDeclaration(observer, subject, entry.incarnation, atMs);
+      }
     }
+    if (run > 0) this.#countLatency(atMs - runMs, run);
     return end;
   }
 
@@ -141,10 +148,16 @@ export class Tally {
       if (this.#accused.size < ACCUSED_MAX) this.#accused.add(subject);
       return;
     }
-    const ms = Math.max(0, Math.round(atMs - (this.#killedAtMs[subject] as number)));
-    const bucket = Math.min(LATENCY_BUCKETS - 1, ms);
-    this.#declarations[bucket] = (this.#declarations[bucket] as number) + 1;
-    this.declarationCount++;
+    const ms = this.#countLatency(atMs - (this.#killedAtMs[subject] as number), 1);
     if (this.#firsts[subject] === -1) this.#firsts[subject] = ms;
+  }
+
+  /** Returns the latency in whole ms. */
+  #countLatency(exactMs: number, declarations: number): number {
+    const ms = Math.max(0, Math.round(exactMs));
+    const bucket = Math.min(LATENCY_BUCKETS - 1, ms);
+    this.#declarations[bucket] = (this.#declarations[bucket] as number) + declarations;
+    this.declarationCount += declarations;
+    return ms;
   }
 }

@@ -127,3 +127,11 @@ export interface BroadcastCounts {
   /** The total number of deliveries according to the senders' delivery reports. */
   readonly counted: number;
 }
+
+/** Each time is undefined if the nodes did not get there in time. */
+export interface PartitionTimes {
+  /** From the split until each node sees only its own side, ms. */
+  readonly detectMs: number | undefined;
+  /** From the end of the split until each node sees all, ms. */
+  readonly healMs: number | undefined;
+}

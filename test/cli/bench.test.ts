@@ -31,12 +31,19 @@ test.runIf(benchBackends().length > 1)(
 );
 
 test('the summary keeps ratios near and below 1, and its page has the warning of a busy machine', () => {
-  const results = [0.8, 1, 13].map((median) => ({ suite: 'a', name: '<b>', ratio: { median, low: 0.5, high: 20 } }));
+  const timings = { js: { medianNs: 340 }, native: { medianNs: 120 } };
+  const results = [0.8, 1, 13].map((median) => ({
+    suite: 'a',
+    name: '<b>',
+    timings,
+    ratio: { median, low: 0.5, high: 20 },
+  }));
   const summary = summarize(results, [], 10);
   expect(summary).toEqual([{ name: 'a', median: 1, low: 0.8, high: 13, basis: '3 cases' }]);
   const [quiet, busy] = [50, 600].map((othersMs) => busyWarning({ allMs: 0, othersMs: 0 }, { allMs: 1000, othersMs }));
   expect(quiet).toBeUndefined();
   const page = summaryPage(summary, results, 'here', [busy]);
+  expect(page).toContain('>340 / 120<');
   expect([page.includes('other processes take 60 %'), page.includes('<b>')]).toEqual([true, false]);
 });
 

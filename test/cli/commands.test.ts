@@ -29,6 +29,19 @@ describe('the command line', () => {
       expect(help.out).toContain(flag);
   });
 
+  it('a load test kills under loss with the given tuning, and fails above its limit for p99', async () => {
+    const flags = 'loadtest --simulate -n 10 --backend js --kill 1 --loss 2% --max-p99 1500 --json -'.split(' ');
+    const [plain, tuned] = await Promise.all([run(flags), run([...flags, '--tuning', 'fastSuspicionMs=2000'])]);
+    expect([plain.code, tuned.code]).toEqual([0, 1]);
+    expect(JSON.parse(tuned.out)).toMatchObject({
+      version: expect.stringMatching(/^\d+\.\d+/),
+      backend: 'js',
+      scenario: 'kill-1-loss-2.0%',
+      tuning: { fastSuspicionMs: 2000 },
+      problem: expect.stringMatching(/^p99 is 2\d{3} ms, above the limit of 1500 ms$/),
+    });
+  });
+
   it('a wrong argument gives one line and exit code 2', async () => {
     for (const args of [
       ['gossip', '--nodes', '2'],
@@ -39,7 +52,10 @@ describe('the command line', () => {
       ['gossip', 'surplus'],
       ['membership', '--seed', '-1'],
       ['loadtest', '--kill', '1.5'],
-      ['loadtest', '--kill', '1', '--loss', '5%'],
+      ['loadtest', '--kill', '1', '--scenario', 'steady'],
+      ['loadtest', '--max-p99', '100', '--scenario', 'steady'],
+      ['loadtest', '--tuning', 'ringInterval=1'],
+      ['loadtest', '--tuning', 'ringIntervalMs=soon'],
       ['loadtest', '--simulate', '--udp', 'dgram'],
       ['loadtest', '--html', 'no-such-directory/report.html'],
       ['gosip'],

@@ -116,27 +116,18 @@ describe('a load test', () => {
 
   it('a load test heals a partition', async () => {
     const partition = scenarioOf('partition');
-    let isSplit = false;
     // The partition lasts until each node sees exactly its half, however busy the machine is.
-    const run: Scenario['run'] = (stage) => {
-      const wait = async (ms: number): Promise<void> => {
-        while (!isSplit) await stage.wait(ms);
-      };
-      const [fault, untilViews] = [stage.fault.bind(stage), stage.untilViews.bind(stage)];
-      return partition.run({ ...stage, fault, untilViews, wait }, 250);
-    };
+    const run: Scenario['run'] = (stage) => partition.run(Object.assign(stage, { wait: async () => {} }), 60_000);
     const report = await test({
       nodes: 20,
       // On a busy machine, the nodes of one thread would declare those of a waiting thread dead.
       threads: 1,
       scenario: { ...partition, run },
       rejoinIntervalMs: 1000,
-      progress: ({ phase, view }) => {
-        isSplit ||= phase === 'partition' && view.min === 10 && view.max === 10;
-      },
     });
     expect(Math.min(...report.trace.map(([, least]) => least))).toBe(10);
     expect(report).toMatchObject({ live: 20, areAllAgreed: true });
+    expect(htmlReport(report, '', 'js')).toMatch(/split after<.td><td>[\d.]+ s.*again after<.td><td>[\d.]+ s/s);
   });
 
   it('a load test refuses unknown and impossible options before it starts', () => {
