@@ -6,8 +6,8 @@ import { KIND, type TreeMessage } from '../../src/layers/broadcast/message.ts';
 import type { MemberRef } from '../../src/protocol/layer.ts';
 import { oneWay, type Simulation } from '../../src/sim/index.ts';
 import { MESSAGE } from '../../src/wire/constants.ts';
-import { LONG } from '../helpers/long.ts';
-import { SWEEP, sweep } from '../helpers/sweep.ts';
+import { LONG, LONG_SWEEP } from '../helpers/long.ts';
+import { sweep } from '../helpers/sweep.ts';
 import { noise, together } from './broadcasts.ts';
 
 const isCopy = (bytes: Uint8Array): boolean =>
@@ -73,7 +73,7 @@ describe('every call of broadcast() settles', () => {
   });
 
   // Guarantee broadcast-4
-  it('under 30 % loss, with broken streams', SWEEP, async () => {
+  it('under 30 % loss, with broken streams', LONG_SWEEP, async () => {
     const sim = together(5);
     sim.network.options = { ...sim.network.options, loss: 0.3, brokenStreams: 0.3 };
     const data = noise(sweep(70_000, 200_000));

@@ -5,7 +5,7 @@ import { LATENCY, Simulation } from '../../src/sim/index.ts';
 import { bytesOf } from '../../src/util/bytes.ts';
 import { STATUS } from '../../src/wire/constants.ts';
 import { LONG, LONG_SWEEP } from '../helpers/long.ts';
-import { SWEEP, sweep } from '../helpers/sweep.ts';
+import { sweep } from '../helpers/sweep.ts';
 import { noise, together } from './broadcasts.ts';
 
 /** How often each node has got each message. */
@@ -181,7 +181,7 @@ describe('the order of broadcasts', () => {
   // Guarantee broadcast-6
   it(
     'is that of the sender at each member when it is asked for, also when packets are lost and overtake others',
-    SWEEP,
+    LONG_SWEEP,
     async () => {
       for (const texts of await heardInTurn('sender')) expect(texts).toEqual(sent);
     },

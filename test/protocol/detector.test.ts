@@ -218,7 +218,7 @@ describe('a crash', () => {
     ['firewall rejects', 200, rejectAt],
     ['port proxy is away', 20_000, stopProxy],
     ['firewall rejects', 20_000, rejectAt],
-  ])('is not assumed of a running member whose %s for %i ms', (_, lastsMs, fault) => {
+  ])('is not assumed of a running member whose %s for %i ms', LONG, (_, lastsMs, fault) => {
     for (const count of [2, 4, 40]) {
       const sim = acquainted(count, { seed: 5, history: 0 });
       sim.node('n1').isProxied = fault === stopProxy;

@@ -164,7 +164,7 @@ describe('heartbeats', () => {
 
 describe('the fast profile', () => {
   // Guarantee member-2
-  it.each([2, 3, 10, 100])('all of %i members know of a crash within a second', (n) => {
+  it.each([2, 3, 10, 100])('all of %i members know of a crash within a second', LONG, (n) => {
     const declarations = kill(cluster(n), ['n1']);
     expect(declarations).toHaveLength(n - 1);
     expect(declarations.at(-1)).toBeLessThan(n > 3 ? 1000 : 1100);

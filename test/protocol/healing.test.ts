@@ -1,7 +1,8 @@
 import { expect, it } from 'vitest';
 import { Simulation } from '../../src/sim/index.ts';
 import { STATUS } from '../../src/wire/constants.ts';
-import { SWEEP, seedsTo, sweep } from '../helpers/sweep.ts';
+import { LONG_SWEEP } from '../helpers/long.ts';
+import { seedsTo, sweep } from '../helpers/sweep.ts';
 
 /** Returns the members that the majority loses when three of them are paused just as a partition heals. */
 function lossesAfter(cutMs, cutCount, haveCutPaused) {
@@ -34,7 +35,7 @@ it.each([
   [1, true],
   [4, false],
   [4, true],
-])('%i members that return allow for announced pauses (paused themselves: %s)', SWEEP, (count, havePaused) => {
+])('%i members that return allow for announced pauses (paused themselves: %s)', LONG_SWEEP, (count, havePaused) => {
   const all = seedsTo(98).map((i) => 959 + 41 * i);
   const durations = sweep([1082, 1287, 1697, 1738, 2435], all);
   expect(durations.flatMap((ms) => lossesAfter(ms, count, havePaused))).toEqual([]);

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { runCutTrial } from '../../src/sim/index.ts';
-import { LONG } from '../helpers/long.ts';
-import { SWEEP, sweep } from '../helpers/sweep.ts';
+import { LONG, LONG_SWEEP } from '../helpers/long.ts';
+import { sweep } from '../helpers/sweep.ts';
 
 const PLAIN = { profile: 'fast', times: 1, zones: 0, hasSeeds: false, hasServices: false, hasDeath: false } as const;
 
@@ -13,9 +13,13 @@ it.each([
   { members: 30, share: 1 / 3, cutMs: 3000, zones: 3, hasSeeds: true },
   { members: 3, share: 0, cutMs: 4000, times: 5, hasServices: true },
   { members: sweep(3, 9), share: 1 / 3, cutMs: 600_000, hasServices: true },
-])('the majority loses no member of its own to a cut, and all are one cluster soon after: %j', SWEEP, async (cut) => {
-  expect((await runCutTrial(1, { cut: { ...PLAIN, ...cut } })).problem).toBeUndefined();
-});
+])(
+  'the majority loses no member of its own to a cut, and all are one cluster soon after: %j',
+  LONG_SWEEP,
+  async (cut) => {
+    expect((await runCutTrial(1, { cut: { ...PLAIN, ...cut } })).problem).toBeUndefined();
+  },
+);
 
 it.each([55, 101])(
   'a lone member that took the others for spoofed finds them all again (seed %i)',

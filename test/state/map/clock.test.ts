@@ -26,7 +26,7 @@ const contentOf = (map: ReplicatedMap | undefined): Record<string, string> =>
 
 describe.each([-300_000, 300_000, -1_600_000_000_000])('a clock that is wrong by %d ms', (errorMs) => {
   // Guarantee map-12
-  it('from the start loses no overwrite and no deletion, before and after it is set right', () => {
+  it('from the start loses no overwrite and no deletion, before and after it is set right', LONG, () => {
     const { simulation, maps, late, setRight } = withWrongClock(errorMs);
     for (const key of ['w', 'd', 'later']) maps[0]?.set(key, 'old');
     untilSame(simulation, [...maps, late], 20_000);

@@ -6,7 +6,7 @@ import { programs, range, text } from './simulated.ts';
 
 describe('close()', () => {
   // Guarantee map-10
-  it.each([0, 0.2])('delivers the last writes of 20 rooms, at a loss of %d', async (loss) => {
+  it.each([0, 0.2])('delivers the last writes of 20 rooms, at a loss of %d', LONG, async (loss) => {
     const { sim, clusters, warnings } = await programs(['a', 'b', 'c']);
     const [rooms, ...others] = clusters.map((cluster) => range(20).map((i) => cluster.map(`room-${i}`)));
     for (const room of rooms) room.own.set('user', 'here');
@@ -114,7 +114,7 @@ describe('four holders that leave together', () => {
   }
 
   // Guarantee map-5
-  it('give all keys to a member of another zone that fetches 3 MB at 10 Mbit/s', async () => {
+  it('give all keys to a member of another zone that fetches 3 MB at 10 Mbit/s', LONG, async () => {
     const { sim, clusters, leave } = await filled();
     sim.network.options = { ...sim.network.options, bandwidth: 1250 };
     const map = clusters[4].map('m');
