@@ -72,7 +72,7 @@ function ci(): Check[] {
     row('chaos', 'timed', 30),
     ...['gossip', 'membership', 'anti-entropy', 'services', 'datacenters'].map((name) => row(name, 'timed', 10)),
     row('interop-others', 'waits', 30, make('interop', except(...longestFirst, ...heavy)), prepared),
-    ...longestFirst.map((name) => suite(name, 'waits', prepared)),
+    ...longestFirst.map((name) => suite(name, 'waits', compiled.includes(name) ? prepared : {})),
 
     row('test-long-system', 'busy', 30, make('test-system TAGS=long')),
     row('sanitizers', 'busy', 20),

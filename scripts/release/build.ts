@@ -4,12 +4,17 @@
 //
 // Exits with 3 when the history does not have the commit.
 import { execFileSync, spawnSync } from 'node:child_process';
-import { existsSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
 export const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 const EXIT_NO_COMMIT = 3;
+
+function lockedPackages(root: string): string[] {
+  const { packages } = JSON.parse(readFileSync(join(root, 'package-lock.json'), 'utf8'));
+  return Object.keys(packages).flatMap((path) => (path === '' ? [] : `${path}@${packages[path].version}`));
+}
 
 /** Returns the folder of the build; undefined when the history does not have the commit. */
 export function buildCommit(commit: string): string | undefined {
@@ -24,7 +29,10 @@ export function buildCommit(commit: string): string | undefined {
   // Standard output is for the folder alone.
   const run = (command: string, ...args: string[]): unknown =>
     execFileSync(command, args, { cwd: folder, stdio: ['ignore', 2, 2] });
-  run('npm', 'ci', '--ignore-scripts', '--no-audit', '--no-fund', '--loglevel=error');
+  const ours = new Set(lockedPackages(ROOT));
+  if (lockedPackages(folder).every((one) => ours.has(one)))
+    symlinkSync(join(ROOT, 'node_modules'), join(folder, 'node_modules'), 'junction');
+  else run('npm', 'ci', '--ignore-scripts', '--no-audit', '--no-fund', '--loglevel=error');
   run(process.execPath, 'scripts/build.mjs');
   writeFileSync(done, '');
   return folder;
