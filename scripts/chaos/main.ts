@@ -76,9 +76,7 @@ async function play(scenario: Scenario, project: string, seed: number, interrupt
   const seconds = `${(testbed.nowMs / 1000).toFixed(0)} s`.padStart(6);
   console.log(`${problem ? 'FAIL' : 'ok  '} ${scenario.name.padEnd(20)} ${seconds}  ${scenario.claim}`);
   if (run.repeatedRollCalls > 0)
-    console.log(
-      `     roll calls repeated, because a member got no CPU and was declared dead: ${run.repeatedRollCalls}`,
-    );
+    console.log(`     roll calls repeated, because a member got no CPU and was suspected: ${run.repeatedRollCalls}`);
   const file = join(HISTORIES, `${scenario.name}.jsonl`);
   mkdirSync(join(ROOT, HISTORIES), { recursive: true });
   writeFileSync(join(ROOT, file), run.history.map((entry) => `${JSON.stringify(entry)}\n`).join(''));

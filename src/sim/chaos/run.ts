@@ -175,17 +175,18 @@ export class ChaosRun {
   /**
    * Starts watching for CPU starvation. On a busy machine, starvation can pause a process although the schedule has no
    * such fault. Returns a function that is true if, since this call, a member was both starved (according to the
-   * operating system) and declared dead.
+   * operating system) and suspected or declared dead. Either means a longer pause than
+   * a delivery report must tolerate.
    */
   #watchStarvation(): () => boolean {
     const testbed = this.#testbed;
     const since = this.history.length;
     const before = [...this.#processes.keys()].map((name) => [name, testbed.starvedMs(name)] as const);
-    const hasDied = (name: string): boolean =>
+    const wasAccused = (name: string): boolean =>
       this.history
         .slice(since)
-        .some((entry) => entry.type === 'event' && entry.event === 'dead' && entry.member === name);
-    return () => before.some(([name, ms]) => testbed.starvedMs(name) - ms >= STARVED_MS && hasDied(name));
+        .some((entry) => entry.type === 'event' && ['suspect', 'dead'].includes(entry.event) && entry.member === name);
+    return () => before.some(([name, ms]) => testbed.starvedMs(name) - ms >= STARVED_MS && wasAccused(name));
   }
 
   async #callRoll(): Promise<Entry> {
