@@ -173,14 +173,18 @@ class MessageTrial {
     }
   }
 
-  /** A member is killed while a slow program has a backlog of several seconds. */
-  async #slowDown(slow: MessageProgram, sender: MessageProgram): Promise<void> {
+  /**
+   * A member is killed while a slow program has a backlog of several seconds. The backlog is from a third member,
+   * because a death waits for the member's own messages (topic-5).
+   */
+  async #slowDown(slow: MessageProgram, killed: MessageProgram): Promise<void> {
     const simulation = this.#simulation;
-    const { name } = sender.cluster;
+    const { name } = killed.cluster;
+    const sender = [...this.#programs.values()].find((one) => one !== slow && one !== killed) as MessageProgram;
     slow.messageMs = 1;
     for (let i = 0; i < 3000; i++) sender.broadcast('room.1', 4, false);
     await simulation.runAsync(50);
-    await this.#replace(sender, 'kill', 0, async () => {
+    await this.#replace(killed, 'kill', 0, async () => {
       await simulation.runAsync(200);
       const isKnown = slow.cluster.member(name)?.status === 'dead';
       await simulation.runAsync(EVENT_MS);
