@@ -102,7 +102,7 @@ export const BUGS = [
   {
     name: 'restarted-owner-ttl',
     what: 'a newcomer counts the TTL of an ended owner from its own start',
-    file: 'src/state/replication/owner-expiry.ts',
+    file: 'src/maps/replication/owner-expiry.ts',
     from: '      absence.sinceMs = Math.min(absence.sinceMs, nowMs - ageMs);\n',
     to: '',
     trial: 'soak',
@@ -110,7 +110,7 @@ export const BUGS = [
   {
     name: 'tombstones-take-room',
     what: 'tombstones count against the limit of values',
-    file: 'src/state/store/capacity.ts',
+    file: 'src/maps/store/capacity.ts',
     from: 'records: this.#values + 1,',
     to: 'records: this.#values + this.#tombstones + 1,',
     trial: 'soak',
@@ -118,7 +118,7 @@ export const BUGS = [
   {
     name: 'no-handover',
     what: 'a member leaves without handing its maps over',
-    file: 'src/state/replication/replica.ts',
+    file: 'src/maps/replication/replica.ts',
     from: 'if (this.store.capacity.sharedRecords === 0)',
     to: 'if (this.store.capacity.sharedRecords >= 0)',
     trial: 'soak',
@@ -126,7 +126,7 @@ export const BUGS = [
   {
     name: 'deleted-tag',
     what: 'the end of one tag of an element is reported as its removal',
-    file: 'src/state/changes.ts',
+    file: 'src/maps/changes.ts',
     from: 'this.#store.versions(KEY_SPACE.set, name, element).size === 0;',
     to: 'true;',
     trial: 'soak',

@@ -9,7 +9,7 @@ export const PURE_FOLDERS: readonly string[] = [
   'scenarios',
   'shards',
   'sim',
-  'state',
+  'maps',
   'topics',
   'wire',
 ];

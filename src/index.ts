@@ -20,6 +20,17 @@ export type {
   Message,
 } from './cluster/events/events.ts';
 export type { Logger } from './cluster/events/logger.ts';
+export type { Combine, Combined, CombineOptions, Turnout } from './cluster/features/calls/combined.ts';
+export type { NearestOptions } from './cluster/features/calls/nearest.ts';
+export type { OwnersOptions } from './cluster/features/calls/owners.ts';
+export type { Answers, Question, QuestionHandler } from './cluster/features/calls/requests.ts';
+export type { ShardCallOptions, ShardClock, Shards, Singleton } from './cluster/features/calls/shards.ts';
+export {
+  ClusterMap,
+  type ClusterMapEvents,
+  type RestoreResult,
+  type SubscribeOptions,
+} from './cluster/features/maps/map.ts';
 export type {
   Agreement,
   AskOptions,
@@ -30,22 +41,13 @@ export type {
   PruneOptions,
   Reachability,
   Spread,
-} from './cluster/features/admin.ts';
-export type { Combine, Combined, CombineOptions, Turnout } from './cluster/features/combined.ts';
-export type { ClusterKeys } from './cluster/features/keys.ts';
-export {
-  ClusterMap,
-  type ClusterMapEvents,
-  type RestoreResult,
-  type SubscribeOptions,
-} from './cluster/features/map.ts';
-export type { NearestOptions } from './cluster/features/nearest.ts';
-export type { OwnersOptions } from './cluster/features/owners.ts';
-export type { ProgramReport, ShardActivity } from './cluster/features/program-report.ts';
-export type { Answers, Question, QuestionHandler } from './cluster/features/requests.ts';
-export type { ShardCallOptions, ShardClock, Shards, Singleton } from './cluster/features/shards.ts';
-export type { Closable, ShutdownOptions } from './cluster/features/shutdown.ts';
-export type { TopicStats } from './cluster/features/topic-counters.ts';
+} from './cluster/features/operations/admin.ts';
+export type { ClusterKeys } from './cluster/features/operations/keys.ts';
+export type { ProgramReport, ShardActivity } from './cluster/features/operations/program-report.ts';
+export type { Closable, ShutdownOptions } from './cluster/features/operations/shutdown.ts';
+export type { WarningStats } from './cluster/features/operations/warning-log.ts';
+export type { OldestOptions, ZoneInfo } from './cluster/features/operations/zones.ts';
+export type { TopicStats } from './cluster/features/topics/topic-counters.ts';
 export type {
   PublishOptions,
   SubscriptionOptions,
@@ -53,9 +55,7 @@ export type {
   TopicListener,
   TopicMessage,
   TopicOptions,
-} from './cluster/features/topics.ts';
-export type { WarningStats } from './cluster/features/warning-log.ts';
-export type { OldestOptions, ZoneInfo } from './cluster/features/zones.ts';
+} from './cluster/features/topics/topics.ts';
 export { Leaf, type LeafEventMap, type LeafMessage } from './cluster/leaf/leaf.ts';
 export type { LeafMap } from './cluster/leaf/map.ts';
 export type { LeafRegistration } from './cluster/leaf/offers.ts';
@@ -67,6 +67,23 @@ export { type MemberHandle, MemberReader } from './cluster/members/member-reader
 export type { ClusterOptions, ProfileName, Tuning } from './cluster/options.ts';
 export type { SeedFunction, Seeds } from './cluster/seeds/lookup.ts';
 export type { LeafStats } from './leaf/engine.ts';
+export type { Counter, MapSet, MultiRegister } from './maps/crdts.ts';
+export type { MapOptions, StrategyName } from './maps/map-options.ts';
+export type { ConversationStats } from './maps/reconcile/port.ts';
+export type {
+  ConflictHandler,
+  MapChange,
+  MapConflict,
+  MapRecord,
+  MapStats,
+  MapUsage,
+  Namespace,
+  SetOptions,
+  SnapshotOptions,
+} from './maps/replicated-map.ts';
+export type { ExchangeMode, ExchangeReport } from './maps/replication/exchanges.ts';
+export type { MapLimits } from './maps/store/limits.ts';
+export type { RestoredSnapshot } from './maps/store/snapshot.ts';
 export type { EngineConfig } from './protocol/base/config.ts';
 export type { EngineStats } from './protocol/base/stats.ts';
 export type { AliveFilter, MergeFilter } from './protocol/base/types.ts';
@@ -109,23 +126,6 @@ export type {
   ShardsStatus,
   SingletonOptions,
 } from './shards/types.ts';
-export type { Counter, MapSet, MultiRegister } from './state/crdts.ts';
-export type { MapOptions, StrategyName } from './state/map-options.ts';
-export type { ConversationStats } from './state/reconcile/port.ts';
-export type {
-  ConflictHandler,
-  MapChange,
-  MapConflict,
-  MapRecord,
-  MapStats,
-  MapUsage,
-  Namespace,
-  SetOptions,
-  SnapshotOptions,
-} from './state/replicated-map.ts';
-export type { ExchangeMode, ExchangeReport } from './state/replication/exchanges.ts';
-export type { MapLimits } from './state/store/limits.ts';
-export type { RestoredSnapshot } from './state/store/snapshot.ts';
 export {
   delay,
   type FaultRule,

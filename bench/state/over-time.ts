@@ -5,8 +5,8 @@ import { fileURLToPath } from 'node:url';
 import { Command } from 'commander';
 import { originLine, writeBetween } from '../../scripts/markers.mjs';
 import { integer } from '../../src/cli/options.ts';
+import type { ReplicatedMap } from '../../src/maps/replicated-map.ts';
 import type * as Sim from '../../src/sim/index.ts';
-import type { ReplicatedMap } from '../../src/state/replicated-map.ts';
 import { textOf } from '../../src/util/bytes.ts';
 import { sized } from '../size.ts';
 

@@ -1,6 +1,6 @@
 // Pairs of stores that differ in a certain way, and a function that runs one conversation and measures its
 // cost.
-import type { Conversation, StateEntry, Strategy } from '../../src/state/reconcile/port.ts';
+import type { Conversation, StateEntry, Strategy } from '../../src/maps/reconcile/port.ts';
 import { Prng } from '../../src/util/prng.ts';
 import { RegisterStore } from './register-store.ts';
 

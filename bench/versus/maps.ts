@@ -5,12 +5,12 @@
 import { createHash } from 'node:crypto';
 import type { Backend } from '../../src/kernels/backend.ts';
 import type { PacketCodec } from '../../src/kernels/contract.ts';
-import type { StateEntry } from '../../src/state/reconcile/port.ts';
-import { CHECKSUM_FIRST } from '../../src/state/reconcile/strategies.ts';
-import { Exchanges } from '../../src/state/replication/exchanges.ts';
-import { MapStore } from '../../src/state/store/map-store.ts';
-import { decodeValue, encodeValue, KEY_SPACE, recordKey, writerOf } from '../../src/state/store/record.ts';
-import { KIND } from '../../src/state/store/record-table.ts';
+import type { StateEntry } from '../../src/maps/reconcile/port.ts';
+import { CHECKSUM_FIRST } from '../../src/maps/reconcile/strategies.ts';
+import { Exchanges } from '../../src/maps/replication/exchanges.ts';
+import { MapStore } from '../../src/maps/store/map-store.ts';
+import { decodeValue, encodeValue, KEY_SPACE, recordKey, writerOf } from '../../src/maps/store/record.ts';
+import { KIND } from '../../src/maps/store/record-table.ts';
 import { bytesOf, textOf } from '../../src/util/bytes.ts';
 import { mixBits } from '../../src/util/hash.ts';
 import type { VersusSubject } from './contenders.ts';

@@ -3,9 +3,9 @@
 import { RESULT_NAMES } from '../../modules/agent/dns/format.js';
 import { chooseBackend, TURN_CODEC_SIZES } from '../../modules/kernels/backend.js';
 import { PACKET } from '../../modules/kernels/layout.js';
+import { REFUSED } from '../../modules/maps/reconcile/port.js';
 import { lan } from '../../modules/protocol/base/config.js';
 import { GossipEngine } from '../../modules/protocol/engine.js';
-import { REFUSED } from '../../modules/state/reconcile/port.js';
 import { bytesOf, toHex } from '../../modules/util/bytes.js';
 import { REJECT } from '../../modules/wire/constants.js';
 import { Keyring } from '../../modules/wire/keyring.js';

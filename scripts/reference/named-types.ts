@@ -4,8 +4,8 @@
 export const SUPPORTING: Readonly<Record<string, string>> = {
   'actors/host': 'ActorsCluster',
   'cluster/runtime/event-outbox': 'EventStats',
-  'cluster/features/requests': 'Answer',
-  'cluster/features/zones': 'ZoneLinkTraffic',
+  'cluster/features/calls/requests': 'Answer',
+  'cluster/features/operations/zones': 'ZoneLinkTraffic',
   'kernels/contract': 'BackendName',
   'protocol/base/stats': 'ZoneBytes',
   'protocol/base/types': 'MemberEventName',

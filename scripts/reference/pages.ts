@@ -22,10 +22,10 @@ export const PAGES: readonly Page[] = [
   main('cluster', /\/cluster\.ts/, 'the class `Cluster`'),
   main('options', /cluster\/options|seeds\/|base\/(config|types)|logger|abort|shutdown/, 'options and tuning'),
   main('members', /\/members\/|\/events\/|nearest|owners|zones|tags|event-buffer/, 'members, events and zones'),
-  main('messages', /delivery|combined|requests|topics/, 'broadcasts, requests and topics'),
+  main('messages', /delivery|combined|requests|topics\.ts/, 'broadcasts, requests and topics'),
   main('services', /^\.\/registry\//, 'service discovery'),
   main('shards', /shards|alarm/, 'shards and singletons'),
-  main('maps', /^\.\/state\/|features\/map/, 'replicated maps'),
+  main('maps', /^\.\/maps\/|features\/maps\//, 'replicated maps'),
   main(
     'admin',
     /admin|key|stats|suspicion|calls\/|latency|program-report|topic-counters|warning-log/,

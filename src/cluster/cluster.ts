@@ -2,11 +2,11 @@ import { EventEmitter } from 'node:events';
 import { type InspectOptions, inspect } from 'node:util';
 import { SERVICE } from '../calls/request.ts';
 import { callLayer } from '../layers/call.ts';
+import type { MapOptions } from '../maps/map-options.ts';
 import type { GossipEvent } from '../protocol/base/types.ts';
 import type { Registry, RegistryOptions } from '../registry/registry.ts';
 import type { Services, ServicesOf } from '../registry/types.ts';
 import type { CallInterceptor, FencedOptions, ShardsOptions } from '../shards/types.ts';
-import type { MapOptions } from '../state/map-options.ts';
 import type { Clock } from '../util/clock.ts';
 import type { EventBuffer } from '../util/event-buffer.ts';
 import { AS_IS, BOOLEAN, NUMBER, readOptions } from '../util/options.ts';
@@ -33,30 +33,37 @@ import { withFences } from './events/held-events.ts';
 import { logStart } from './events/log-lines.ts';
 import { type Logger, readableLogger, silentLogger, warn } from './events/logger.ts';
 import { perMessage, type TopicBatch } from './events/topic-batch.ts';
-import { ClusterAdmin } from './features/admin.ts';
-import { ClusterShards } from './features/cluster-shards.ts';
-import type { Combine, Combined, CombineOptions } from './features/combined.ts';
-import { ClusterKeys } from './features/keys.ts';
-import { LeafRequestHandler } from './features/leaf-request-handler.ts';
-import type { ClusterMap } from './features/map.ts';
-import type { MapPort } from './features/map-port.ts';
-import type { MapRequest } from './features/map-requests.ts';
-import type { MapWarning } from './features/map-warnings.ts';
-import { ClusterMaps, checkMaps } from './features/maps.ts';
-import { MemberCalls } from './features/member-calls.ts';
-import { warnOfMissingAddon } from './features/missing-addon.ts';
-import { distancesTo, type NearestOptions, nearestArguments, roundTripOf } from './features/nearest.ts';
-import { chooseOwners, type OwnersOptions } from './features/owners.ts';
-import { type Published, PubSub } from './features/pubsub.ts';
-import { openRegistry } from './features/registry-port.ts';
-import { type Answers, type QuestionHandler, Requests } from './features/requests.ts';
-import { SendQueue } from './features/send-queue.ts';
-import type { Shards, Singleton } from './features/shards.ts';
-import { leaveArguments, type ShutdownOptions, shutDown, shutdownArguments } from './features/shutdown.ts';
-import { exitOnSignals } from './features/signals.ts';
-import type { PublishOptions, SubscriptionOptions, TopicListener, TopicOptions } from './features/topics.ts';
-import { WarningLog } from './features/warning-log.ts';
-import { keepZone, metaArgument, type OldestOptions, oldestOf, type ZoneInfo, zonesOf } from './features/zones.ts';
+import { ClusterShards } from './features/calls/cluster-shards.ts';
+import type { Combine, Combined, CombineOptions } from './features/calls/combined.ts';
+import { LeafRequestHandler } from './features/calls/leaf-request-handler.ts';
+import { MemberCalls } from './features/calls/member-calls.ts';
+import { distancesTo, type NearestOptions, nearestArguments, roundTripOf } from './features/calls/nearest.ts';
+import { chooseOwners, type OwnersOptions } from './features/calls/owners.ts';
+import { type Answers, type QuestionHandler, Requests } from './features/calls/requests.ts';
+import type { Shards, Singleton } from './features/calls/shards.ts';
+import type { ClusterMap } from './features/maps/map.ts';
+import type { MapPort } from './features/maps/map-port.ts';
+import type { MapRequest } from './features/maps/map-requests.ts';
+import type { MapWarning } from './features/maps/map-warnings.ts';
+import { ClusterMaps, checkMaps } from './features/maps/maps.ts';
+import { openRegistry } from './features/maps/registry-port.ts';
+import { ClusterAdmin } from './features/operations/admin.ts';
+import { ClusterKeys } from './features/operations/keys.ts';
+import { warnOfMissingAddon } from './features/operations/missing-addon.ts';
+import { leaveArguments, type ShutdownOptions, shutDown, shutdownArguments } from './features/operations/shutdown.ts';
+import { exitOnSignals } from './features/operations/signals.ts';
+import { WarningLog } from './features/operations/warning-log.ts';
+import {
+  keepZone,
+  metaArgument,
+  type OldestOptions,
+  oldestOf,
+  type ZoneInfo,
+  zonesOf,
+} from './features/operations/zones.ts';
+import { type Published, PubSub } from './features/topics/pubsub.ts';
+import { SendQueue } from './features/topics/send-queue.ts';
+import type { PublishOptions, SubscriptionOptions, TopicListener, TopicOptions } from './features/topics/topics.ts';
 import {
   booleanArgument,
   dataArgument,
@@ -238,7 +245,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
     if (signal?.aborted) throw aborted(signal);
     const cluster = new Cluster(settings, readableLogger(logger), systemClock(settings.unref));
     // map() is synchronous and cannot await an import. So load its code now, while the engine's thread starts.
-    const maps = import('./features/map-port.ts');
+    const maps = import('./features/maps/map-port.ts');
     maps.catch(() => undefined);
     cluster.#bridge = await startRuntime(resolved, cluster.#sink(), cluster.#lookups, signal);
     const { MapPort } = await maps.catch((error: unknown) => cluster.stop().then(() => Promise.reject(error)));

@@ -1,8 +1,8 @@
-import type { MapOptions } from '../state/map-options.ts';
-import type { ReplicatedMap } from '../state/replicated-map.ts';
-import type { Holders } from '../state/replication/map-directory.ts';
-import { isLiving, type MemberLike, type MemberSource, PeerTracker } from '../state/replication/peers.ts';
-import { type MapProblems, Replicator, type ReplicatorOptions, type StateMessage } from '../state/replicator.ts';
+import type { MapOptions } from '../maps/map-options.ts';
+import type { ReplicatedMap } from '../maps/replicated-map.ts';
+import type { Holders } from '../maps/replication/map-directory.ts';
+import { isLiving, type MemberLike, type MemberSource, PeerTracker } from '../maps/replication/peers.ts';
+import { type MapProblems, Replicator, type ReplicatorOptions, type StateMessage } from '../maps/replicator.ts';
 import type { Clock } from '../util/clock.ts';
 
 /** Shortest timer, ms. */

@@ -1,5 +1,5 @@
 import type { ClusterStats } from '../cluster/bridge/stats.ts';
-import type { ZoneInfo } from '../cluster/features/zones.ts';
+import type { ZoneInfo } from '../cluster/features/operations/zones.ts';
 import { ROUND_TRIP_BOUNDS_MS } from '../protocol/base/stats.ts';
 import { VERSION } from '../util/version.ts';
 import { mapMetrics } from './maps.ts';

@@ -1,5 +1,5 @@
 import type { ClusterStats } from '../cluster/bridge/stats.ts';
-import type { TopicStats } from '../cluster/features/topic-counters.ts';
+import type { TopicStats } from '../cluster/features/topics/topic-counters.ts';
 import { counter, gauge } from './metric.ts';
 import type { Metric } from './text.ts';
 

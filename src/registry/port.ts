@@ -1,4 +1,4 @@
-import type { MapChange, Namespace, ReplicatedMap } from '../state/replicated-map.ts';
+import type { MapChange, Namespace, ReplicatedMap } from '../maps/replicated-map.ts';
 import type { Clock } from '../util/clock.ts';
 import type { WarningCode } from '../util/errors.ts';
 import type { RegistryMember, ZoneReader } from './directory.ts';

@@ -55,7 +55,7 @@ export const EXT = {
   stalled: 2,
   /** The member understands MESSAGE.sync. */
   deltaSync: 4,
-  /** The member reads packed messages of replicated maps (state/replication/body.ts). Set together with `state`. */
+  /** The member reads packed messages of replicated maps (maps/replication/body.ts). Set together with `state`. */
   packed: 8,
   /** The member runs the fast profile, so it may be suspected and declared dead with that profile's timeouts. */
   fast: 16,

@@ -4,7 +4,7 @@ import { describe, expect, it } from 'vitest';
 import { converse, States } from '../../bench/state/states.ts';
 import { drawStrategies } from '../../bench/state/strategies-plot.ts';
 import { COLUMNS, type Results, type Row, tables } from '../../bench/state/strategies-report.ts';
-import { STRATEGIES } from '../../src/state/reconcile/strategies.ts';
+import { STRATEGIES } from '../../src/maps/reconcile/strategies.ts';
 
 const where = { cpu: 'a CPU', cores: 2, load: 0.5, platform: 'p', node: 'v1', commit: 'c', date: 'd', command: 'make' };
 const SIZES = [100, 400];

@@ -36,9 +36,9 @@ test('a simulation, maps, services, shards and messages work with undefined opti
   const [a, b] = [sim.cluster('a'), sim.cluster('b')];
 
   const limits = unset(['keyBytes', 'valueBytes', 'records', 'ownRecords', 'totalBytes']);
-  const map = a.map('m', { ...all('state/map-options', 'MapOptions'), limits });
+  const map = a.map('m', { ...all('maps/map-options', 'MapOptions'), limits });
   map.setJson('k', 1, { ttlMs: undefined });
-  map.subscribe(all('cluster/features/map', 'SubscribeOptions'));
+  map.subscribe(all('cluster/features/maps/map', 'SubscribeOptions'));
   expect([...map.keys({ prefix: undefined })]).toEqual(['k']);
 
   const registry = a.registry({ massLoss: all('registry/mass-loss', 'MassLossOptions') });
@@ -55,7 +55,7 @@ test('a simulation, maps, services, shards and messages work with undefined opti
 
   const singleton = all('shards/types', 'SingletonOptions');
   const shards = a.shards('s', { ...singleton, count: undefined, gain: () => 0, answer: () => 'ok' });
-  const reply = await shards.ask('k', '', all('cluster/features/shards', 'ShardCallOptions'));
+  const reply = await shards.ask('k', '', all('cluster/features/calls/shards', 'ShardCallOptions'));
   expect(Buffer.from(reply).toString()).toBe('ok');
   b.shards('s', singleton);
   b.singleton('one', singleton);
@@ -63,11 +63,11 @@ test('a simulation, maps, services, shards and messages work with undefined opti
   await a.send('b', 'x', unset(['reliable', 'topic']));
   const delivery = await a.broadcast('x', { topic: undefined, ...all('cluster/bridge/delivery', 'BroadcastOptions') });
   expect(delivery.delivered).toBe(1);
-  await a.admin.agreement(all('cluster/features/admin', 'AskOptions'));
-  await a.admin.prune(all('cluster/features/admin', 'PruneOptions'));
-  await a.admin.drain('a', all('cluster/features/admin', 'DrainOptions'));
-  expect(a.oldest(all('cluster/features/zones', 'OldestOptions'))).toEqual(a.oldest());
-  expect(a.owners('k', all('cluster/features/owners', 'OwnersOptions'))).toEqual(a.owners('k'));
+  await a.admin.agreement(all('cluster/features/operations/admin', 'AskOptions'));
+  await a.admin.prune(all('cluster/features/operations/admin', 'PruneOptions'));
+  await a.admin.drain('a', all('cluster/features/operations/admin', 'DrainOptions'));
+  expect(a.oldest(all('cluster/features/operations/zones', 'OldestOptions'))).toEqual(a.oldest());
+  expect(a.owners('k', all('cluster/features/calls/owners', 'OwnersOptions'))).toEqual(a.owners('k'));
   await b.leave(all('cluster/bridge/abort', 'LeaveOptions'));
-  await a.shutdown(all('cluster/features/shutdown', 'ShutdownOptions'));
+  await a.shutdown(all('cluster/features/operations/shutdown', 'ShutdownOptions'));
 });

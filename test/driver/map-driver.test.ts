@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest';
 import { MapDriver } from '../../src/driver/map-driver.ts';
-import { BODY } from '../../src/state/replication/body.ts';
-import { writeEntries } from '../../src/state/replication/rumors.ts';
-import { encodeValue, KEY_SPACE, recordKey, writerOf } from '../../src/state/store/record.ts';
+import { BODY } from '../../src/maps/replication/body.ts';
+import { writeEntries } from '../../src/maps/replication/rumors.ts';
+import { encodeValue, KEY_SPACE, recordKey, writerOf } from '../../src/maps/store/record.ts';
 import { bytesOf } from '../../src/util/bytes.ts';
 import { STATUS } from '../../src/wire/constants.ts';
 import { encodeTags } from '../../src/wire/tags.ts';

@@ -31,7 +31,7 @@ const ALIASES: Readonly<Record<string, object>> = {
 const MODULES: Readonly<Record<string, string>> = {
   ENTRIES_MAX: 'protocol/packets/update-queue.ts',
   HEADER_BYTES: 'agent/http/limits.ts',
-  MESSAGE_BYTES_MAX: 'state/reconcile/codec.ts',
+  MESSAGE_BYTES_MAX: 'maps/reconcile/codec.ts',
   UPDATE_BYTES_MAX: 'layers/leaves/update-log.ts',
   WANTED_MAX: 'layers/leaves/attached-leaves.ts',
 };

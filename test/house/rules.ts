@@ -74,10 +74,10 @@ const ROOMS: Readonly<Record<string, Allowed>> = {
   layers: { rooms: ['util', 'wire', 'wire/constants', 'protocol/port'], modules: [] },
   // A node without a list of members. It has its own small engine.
   leaf: { rooms: ['util', 'wire', 'wire/constants', 'layers', ...ENGINE], modules: [] },
-  state: { rooms: [...PORT, 'kernels/arenas/', 'wire'], modules: [] },
+  maps: { rooms: [...PORT, 'kernels/arenas/', 'wire'], modules: [] },
   // It uses a map and knows the cluster only as an interface, so it also runs on simulated clusters.
   registry: {
-    rooms: ['util', 'wire/constants', 'state'],
+    rooms: ['util', 'wire/constants', 'maps'],
     modules: ['node:async_hooks', 'node:diagnostics_channel', 'node:dns', 'node:net', 'node:stream'],
   },
   // Requests and replies over links, on the application's thread.
@@ -90,7 +90,7 @@ const ROOMS: Readonly<Record<string, Allowed>> = {
     rooms: [...PORT, 'kernels/native', 'transport/port'],
     modules: ['node:dgram', 'node:net', 'node:stream'],
   },
-  driver: { rooms: [...PORT, 'wire', ...ENGINE, 'state', 'calls', ...IO_PORTS], modules: [] },
+  driver: { rooms: [...PORT, 'wire', ...ENGINE, 'maps', 'calls', ...IO_PORTS], modules: [] },
   pool: { rooms: [...PORT, 'kernels/backend', 'wire'], modules: ['node:fs', 'node:module', 'node:url', 'piscina'] },
   cluster: {
     rooms: [
@@ -99,7 +99,7 @@ const ROOMS: Readonly<Record<string, Allowed>> = {
       ...ENGINE,
       'layers',
       'leaf',
-      'state',
+      'maps',
       'registry',
       'calls',
       'shards',
@@ -125,7 +125,7 @@ const ROOMS: Readonly<Record<string, Allowed>> = {
       ...ENGINE,
       'layers',
       'leaf',
-      'state',
+      'maps',
       'shards',
       'driver',
       ...IO_PORTS,
@@ -154,7 +154,7 @@ const ROOMS: Readonly<Record<string, Allowed>> = {
       ...ENGINE,
       'bench',
       'loadtest',
-      'state',
+      'maps',
       'shards',
       'transport',
       'pool',
@@ -172,7 +172,7 @@ const ROOMS: Readonly<Record<string, Allowed>> = {
       'wire',
       ...ENGINE,
       'leaf',
-      'state',
+      'maps',
       'registry',
       'calls',
       'shards',
@@ -188,10 +188,10 @@ const EXCEPTIONS: Readonly<Record<string, readonly string[]>> = {
   'src/wire/crypto.ts': ['node:crypto'],
   'src/transport/proc-drops.ts': ['node:fs'],
   // It hashes single keys. A call into C++ pays only for many at once.
-  'src/state/reconcile/hashes.ts': ['../../kernels/js/fingerprint.ts', '../../kernels/js/map-records.ts'],
-  'src/state/reconcile/codec.ts': ['../../kernels/js/fingerprint.ts', '../../kernels/js/map-records.ts'],
-  'src/state/store/snapshot.ts': ['../../kernels/js/hash64.ts'],
-  'src/state/replication/packing.ts': ['node:zlib'],
+  'src/maps/reconcile/hashes.ts': ['../../kernels/js/fingerprint.ts', '../../kernels/js/map-records.ts'],
+  'src/maps/reconcile/codec.ts': ['../../kernels/js/fingerprint.ts', '../../kernels/js/map-records.ts'],
+  'src/maps/store/snapshot.ts': ['../../kernels/js/hash64.ts'],
+  'src/maps/replication/packing.ts': ['node:zlib'],
   // It warns of a misspelt option, which changes no result.
   'src/util/options.ts': ['node:process'],
   // Shows which profile its Cluster chooses.
@@ -247,7 +247,7 @@ interface BannedWord {
 }
 
 const PURE =
-  /^src\/(util|protocol|layers|leaf|state|calls|shards|driver|sim|wire|kernels\/js|kernels\/arenas)\/|^src\/kernels\/(contract|layout)\.ts/;
+  /^src\/(util|protocol|layers|leaf|maps|calls|shards|driver|sim|wire|kernels\/js|kernels\/arenas)\/|^src\/kernels\/(contract|layout)\.ts/;
 const KERNELS = /^native\/kernels\//;
 
 const BANNED: readonly BannedWord[] = [
@@ -264,7 +264,7 @@ const BANNED: readonly BannedWord[] = [
   { where: PURE, word: /\bBuffer\b/, except: ['src/util/bytes.ts'], why: 'Uint8Array works everywhere' },
   {
     where: /^(test|bench|examples|scripts)\//,
-    word: /dist\/(kernels|protocol|util|wire|state|driver|transport|loadtest|pool|cluster|sim)\//,
+    word: /dist\/(kernels|protocol|util|wire|maps|driver|transport|loadtest|pool|cluster|sim)\//,
     why: 'dist/ has only what npm publishes; single modules are in modules/',
   },
   { where: /^src\//, word: /\bconsole\./, except: ['src/cli/'], why: 'a library is silent' },

@@ -1,6 +1,6 @@
 // A simulated cluster whose shards hold lists of numbered calls, with the checks that all tests of shards
 // share.
-import type { Shards, Singleton } from '../../src/cluster/features/shards.ts';
+import type { Shards, Singleton } from '../../src/cluster/features/calls/shards.ts';
 import { shardOfKey } from '../../src/shards/hosts.ts';
 import type { ShardsOptions } from '../../src/shards/types.ts';
 import { Simulation, type SimulationOptions } from '../../src/sim/simulation.ts';

@@ -2,7 +2,7 @@
 import { once } from 'node:events';
 import { describe, expect, it, vi } from 'vitest';
 import { Cluster } from '../../src/cluster/cluster.ts';
-import type { ClusterMap } from '../../src/cluster/features/map.ts';
+import type { ClusterMap } from '../../src/cluster/features/maps/map.ts';
 import type { Member } from '../../src/cluster/members/member.ts';
 import { hasNativeClass } from '../../src/kernels/native.ts';
 import { type NodeOptions, Simulation, type SimulationOptions } from '../../src/sim/index.ts';

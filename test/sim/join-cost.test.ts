@@ -1,10 +1,10 @@
 // @module-tag long
 // What a join and an idle period cost the full members of three zones.
 import { expect, it, onTestFinished, vi } from 'vitest';
+import { MapStore } from '../../src/maps/store/map-store.ts';
 import { Layers } from '../../src/protocol/layer-runner/layers.ts';
 import { RELAYS } from '../../src/protocol/zones/zones.ts';
 import { coordinates, Simulation } from '../../src/sim/index.ts';
-import { MapStore } from '../../src/state/store/map-store.ts';
 import { LONG } from '../helpers/long.ts';
 import { sum } from '../helpers/simulations.ts';
 

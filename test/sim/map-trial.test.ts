@@ -2,8 +2,8 @@
 // many.
 import { describe, expect, it } from 'vitest';
 import { hasNativeClass } from '../../src/kernels/native.ts';
+import { MapStore } from '../../src/maps/store/map-store.ts';
 import { runMapTrial } from '../../src/sim/index.ts';
-import { MapStore } from '../../src/state/store/map-store.ts';
 import { LONG, LONG_SWEEP } from '../helpers/long.ts';
 import { SWEEP, sweep } from '../helpers/sweep.ts';
 

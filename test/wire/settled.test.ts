@@ -18,7 +18,7 @@ import {
   words,
 } from '../../src/layers/leaves/message.ts';
 import { ENVELOPE, encodeEnvelope, parseEnvelope } from '../../src/layers/messages/envelope.ts';
-import { Replicator } from '../../src/state/replicator.ts';
+import { Replicator } from '../../src/maps/replicator.ts';
 import { bytesOf, fromHex, toHex } from '../../src/util/bytes.ts';
 import { MESSAGE } from '../../src/wire/constants.ts';
 import { decodeMessage, type Message } from '../../src/wire/decode.ts';

@@ -1,4 +1,4 @@
-import { zoneNameOf } from '../../cluster/features/zone-name.ts';
+import { zoneNameOf } from '../../cluster/features/operations/zone-name.ts';
 import type { Cluster, Instance, Member, Registry } from '../../index.ts';
 import type { Clock } from '../../util/clock.ts';
 import { type Catalog, DATACENTER } from '../services/catalog.ts';

@@ -1,4 +1,4 @@
-import { zoneNameOf } from '../../cluster/features/zone-name.ts';
+import { zoneNameOf } from '../../cluster/features/operations/zone-name.ts';
 import type { Cluster, Instance, Member, Registry } from '../../index.ts';
 import { caughtUp } from './caught-up.ts';
 import { ServiceHealth } from './service-health.ts';

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { zoneNameOf } from '../../cluster/features/zone-name.ts';
+import { zoneNameOf } from '../../cluster/features/operations/zone-name.ts';
 import type { Cluster, ClusterMap } from '../../index.ts';
 import { backoffMs } from '../../util/backoff.ts';
 

@@ -1,8 +1,8 @@
 import { createHash } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
 import { Command } from 'commander';
-import type { ClusterMap } from '../../cluster/features/map.ts';
-import type { StrategyName } from '../../state/map-options.ts';
+import type { ClusterMap } from '../../cluster/features/maps/map.ts';
+import type { StrategyName } from '../../maps/map-options.ts';
 import { partition } from '../../transport/faulty.ts';
 import { formatAddress } from '../../util/address.ts';
 import { errorMessage } from '../../util/error-message.ts';

@@ -1,6 +1,6 @@
 import type { Clock } from '../../util/clock.ts';
 import type { Logger } from '../events/logger.ts';
-import type { MapPort } from '../features/map-port.ts';
+import type { MapPort } from '../features/maps/map-port.ts';
 import type { RuntimeSettings } from '../options.ts';
 import type { Bridge, RuntimeSink } from './bridge.ts';
 

@@ -2,7 +2,7 @@ import type { BroadcastRequest, BroadcastResult } from '../../layers/broadcast/i
 import { MESSAGE_BYTES_MAX, PART_BYTES } from '../../layers/broadcast/part.ts';
 import { HearsayError } from '../../util/errors.ts';
 import { AS_IS, BOOLEAN, choice } from '../../util/options.ts';
-import type { TopicOptions } from '../features/topics.ts';
+import type { TopicOptions } from '../features/topics/topics.ts';
 import { booleanArgument, optionsArgument } from '../input/arguments.ts';
 import { invalidValue } from '../input/describe.ts';
 

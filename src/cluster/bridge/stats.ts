@@ -1,12 +1,12 @@
 import type { LinkStats } from '../../calls/calls.ts';
+import type { MapUsage } from '../../maps/replicated-map.ts';
 import type { EngineStats } from '../../protocol/base/stats.ts';
 import type { GossipEngine } from '../../protocol/engine.ts';
 import type { ShardStats } from '../../shards/types.ts';
-import type { MapUsage } from '../../state/replicated-map.ts';
 import type { TransportStats } from '../../transport/transport.ts';
 import type { Latency } from '../../util/latency.ts';
-import type { TopicStats } from '../features/topic-counters.ts';
-import type { WarningStats } from '../features/warning-log.ts';
+import type { WarningStats } from '../features/operations/warning-log.ts';
+import type { TopicStats } from '../features/topics/topic-counters.ts';
 import type { EventStats } from '../runtime/event-outbox.ts';
 
 /** The counters of a node since its start, and its present state. */

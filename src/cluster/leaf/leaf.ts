@@ -15,8 +15,13 @@ import { aborted, stopped, whenAborted } from '../bridge/abort.ts';
 import { checkLeafMessage, type Delivery } from '../bridge/delivery.ts';
 import type { Message } from '../events/events.ts';
 import type { LogLevel } from '../events/logger.ts';
-import type { Answers } from '../features/requests.ts';
-import { type PublishOptions, type SubscriptionOptions, selfOption, type TopicListener } from '../features/topics.ts';
+import type { Answers } from '../features/calls/requests.ts';
+import {
+  type PublishOptions,
+  type SubscriptionOptions,
+  selfOption,
+  type TopicListener,
+} from '../features/topics/topics.ts';
 import {
   dataArgument,
   msArgument,

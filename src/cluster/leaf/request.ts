@@ -2,7 +2,7 @@ import type { ServiceOptions } from '../../registry/registration.ts';
 import type { Meta, ServiceStatus } from '../../registry/types.ts';
 import type { InterestChange } from '../../topics/topic-index.ts';
 import { bytesOf, concatBytes, textOf } from '../../util/bytes.ts';
-import type { TopicGap } from '../features/topics.ts';
+import type { TopicGap } from '../features/topics/topics.ts';
 
 /** A service that a leaf offers. */
 export interface LeafService extends Omit<ServiceOptions<string, Meta>, 'check'> {

@@ -2,8 +2,8 @@ import type { InterestChange } from '../../topics/topic-index.ts';
 import { Backoff } from '../../util/backoff.ts';
 import { HearsayError } from '../../util/errors.ts';
 import { stopped } from '../bridge/abort.ts';
-import { TopicCounters } from '../features/topic-counters.ts';
-import { Subscriptions } from '../features/topics.ts';
+import { TopicCounters } from '../features/topics/topic-counters.ts';
+import { Subscriptions } from '../features/topics/topics.ts';
 import { LEAF_TOPICS_MAX, type Polled, parseMixed, piecesOf, type TopicRequest } from './request.ts';
 
 /** So many changes fit into a request, however their topics are escaped. */

@@ -1,8 +1,8 @@
-import type { StateEntry } from '../../state/reconcile/port.ts';
-import type { ReplicatedMap } from '../../state/replicated-map.ts';
-import { supersedes } from '../../state/store/precedence.ts';
-import { copyEntry, decodeValue, KEY_SPACE, nodeOf, parseKey } from '../../state/store/record.ts';
-import { KIND } from '../../state/store/record-table.ts';
+import type { StateEntry } from '../../maps/reconcile/port.ts';
+import type { ReplicatedMap } from '../../maps/replicated-map.ts';
+import { supersedes } from '../../maps/store/precedence.ts';
+import { copyEntry, decodeValue, KEY_SPACE, nodeOf, parseKey } from '../../maps/store/record.ts';
+import { KIND } from '../../maps/store/record-table.ts';
 import { latin1 } from '../../util/bytes.ts';
 import type { SimNode } from '../node/sim-node.ts';
 

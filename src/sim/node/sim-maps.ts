@@ -1,5 +1,5 @@
 import { warn } from '../../cluster/events/logger.ts';
-import { type MapEngine, MapPort } from '../../cluster/features/map-port.ts';
+import { type MapEngine, MapPort } from '../../cluster/features/maps/map-port.ts';
 import { runMapCommands } from '../../cluster/runtime/map-commands.ts';
 import { isMemberEvent } from '../../protocol/base/events.ts';
 import type { GossipEvent } from '../../protocol/base/types.ts';

@@ -1,4 +1,4 @@
-import type { MapOptions } from '../../state/map-options.ts';
+import type { MapOptions } from '../../maps/map-options.ts';
 import type { Prng } from '../../util/prng.ts';
 
 /**

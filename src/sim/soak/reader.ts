@@ -1,5 +1,5 @@
-import type { ClusterMap } from '../../cluster/features/map.ts';
-import type { MapChange } from '../../state/replicated-map.ts';
+import type { ClusterMap } from '../../cluster/features/maps/map.ts';
+import type { MapChange } from '../../maps/replicated-map.ts';
 import { textOf } from '../../util/bytes.ts';
 import type { Cells } from './model.ts';
 

@@ -1,5 +1,5 @@
 import type { Cluster } from '../../cluster/cluster.ts';
-import type { ClusterMap } from '../../cluster/features/map.ts';
+import type { ClusterMap } from '../../cluster/features/maps/map.ts';
 import type { Prng } from '../../util/prng.ts';
 import type { SimNode } from '../node/sim-node.ts';
 import type { Simulation } from '../simulation.ts';

@@ -1,4 +1,4 @@
-import type { ClusterMap } from '../../cluster/features/map.ts';
+import type { ClusterMap } from '../../cluster/features/maps/map.ts';
 import { HearsayError } from '../../util/errors.ts';
 import type { Prng } from '../../util/prng.ts';
 import { Model } from './model.ts';

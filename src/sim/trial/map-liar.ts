@@ -1,6 +1,6 @@
-import type { MapStore } from '../../state/store/map-store.ts';
-import { encodeValue, KEY_SPACE, nodeOf, recordKey, type Space } from '../../state/store/record.ts';
-import { KIND } from '../../state/store/record-table.ts';
+import type { MapStore } from '../../maps/store/map-store.ts';
+import { encodeValue, KEY_SPACE, nodeOf, recordKey, type Space } from '../../maps/store/record.ts';
+import { KIND } from '../../maps/store/record-table.ts';
 import { bytesOf, latin1 } from '../../util/bytes.ts';
 import type { Prng } from '../../util/prng.ts';
 

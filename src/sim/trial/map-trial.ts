@@ -1,5 +1,5 @@
-import type { MapOptions } from '../../state/map-options.ts';
-import type { ReplicatedMap } from '../../state/replicated-map.ts';
+import type { MapOptions } from '../../maps/map-options.ts';
+import type { ReplicatedMap } from '../../maps/replicated-map.ts';
 import { concatBytes } from '../../util/bytes.ts';
 import { asIs, readOptions } from '../../util/options.ts';
 import { Prng } from '../../util/prng.ts';

@@ -1,6 +1,6 @@
 import type { Actors } from '../../../actors/index.ts';
 import type { Cluster } from '../../../cluster/cluster.ts';
-import type { Shards } from '../../../cluster/features/shards.ts';
+import type { Shards } from '../../../cluster/features/calls/shards.ts';
 import { errorMessage } from '../../../util/error-message.ts';
 import type { HearsayError } from '../../../util/errors.ts';
 import { Prng } from '../../../util/prng.ts';

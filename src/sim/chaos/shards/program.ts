@@ -1,5 +1,5 @@
 import type { Cluster } from '../../../cluster/cluster.ts';
-import type { Shards, Singleton } from '../../../cluster/features/shards.ts';
+import type { Shards, Singleton } from '../../../cluster/features/calls/shards.ts';
 import { textOf } from '../../../util/bytes.ts';
 import type { HearsayError } from '../../../util/errors.ts';
 import { HASH_START, hashBytes } from '../../../util/hash.ts';

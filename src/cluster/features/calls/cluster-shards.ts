@@ -1,0 +1,258 @@
+import { AsyncLocalStorage } from 'node:async_hooks';
+import type { Handler } from '../../../calls/request.ts';
+import type { MapOptions } from '../../../maps/map-options.ts';
+import type { Callbacks } from '../../../shards/copies.ts';
+import type { Group } from '../../../shards/group.ts';
+import { absentHandler, Groups, NAME_PATTERN, SHARD_NAMES_MAX } from '../../../shards/groups.ts';
+import { TAKEOVER_MS_MAX } from '../../../shards/host-list.ts';
+import { SHARD_COUNT_MAX, SINGLETON } from '../../../shards/hosts.ts';
+import { Interceptors } from '../../../shards/interceptors.ts';
+import { type AnswerScope, Nesting } from '../../../shards/nesting.ts';
+import type { HostMap } from '../../../shards/port.ts';
+import { TAKEOVER_MS_DEFAULT } from '../../../shards/takeover.ts';
+import type { CallInterceptor, Drained, ShardStats, ShardsStatus } from '../../../shards/types.ts';
+import type { Clock } from '../../../util/clock.ts';
+import { invalidArgument } from '../../../util/error-helpers.ts';
+import { HearsayError, type WarningCode } from '../../../util/errors.ts';
+import { isIntegerWithin } from '../../../util/numbers.ts';
+import { AS_IS, MS, NUMBER } from '../../../util/options.ts';
+import { stopped } from '../../bridge/abort.ts';
+import { functionArgument, msArgument, optionsArgument } from '../../input/arguments.ts';
+import { invalidValue } from '../../input/describe.ts';
+import { isLiving, type Member } from '../../members/member.ts';
+import type { ClusterMap } from '../maps/map.ts';
+import { zoneNameOf } from '../operations/zone-name.ts';
+import type { MemberCalls } from './member-calls.ts';
+import { SHARD_COUNT_DEFAULT, Shards, Singleton } from './shards.ts';
+
+/** Name of the map in which hosts announce themselves. */
+const HOSTS_MAP = 'hearsay.shards';
+/**
+ * The options of HOSTS_MAP. The limits are low because its records are small. Anti-entropy runs often, because a member
+ * that has missed a record tries the wrong host first on its calls. That lasts until the next anti-entropy exchange
+ * delivers the record.
+ */
+const MAP_OPTIONS: MapOptions = {
+  gossipIntervalMs: 100,
+  antiEntropyIntervalMs: 5000,
+  limits: { keyBytes: 128, valueBytes: 512, ownRecords: 2 * SHARD_NAMES_MAX },
+};
+const SINGLETON_FORMS = {
+  quorum: NUMBER,
+  takeoverMs: MS,
+  minUptimeMs: MS,
+  gain: AS_IS,
+  answer: AS_IS,
+  lose: AS_IS,
+  merge: AS_IS,
+  onLoss: AS_IS,
+};
+const QUORUM_MAX = 10_000;
+
+/** The parts of a Cluster that shards use. */
+interface ShardsCluster {
+  readonly name: string;
+  readonly isStopped: boolean;
+  member(name: string): Member | undefined;
+  map(name: string, options?: MapOptions): ClusterMap;
+  mapNames(): string[];
+}
+
+type Warn = (code: WarningCode, fields: object, message: string) => void;
+
+/** Manages the shards and singletons of a Cluster. Their machinery is created only when the first one is opened. */
+export class ClusterShards {
+  readonly #cluster: ShardsCluster;
+  readonly #links: MemberCalls;
+  readonly #clock: Clock;
+  readonly #warn: Warn;
+  readonly #opened = new Map<string, Shards | Singleton>();
+  readonly #interceptors = new Interceptors();
+  readonly #lostZones = new Set<string | undefined>();
+  /**
+   * The value of #statesLost when drain() began. assertNoLoss() compares with it to find what the drain has discarded.
+   */
+  #lostBeforeDrain: number | undefined;
+  #groups: Groups | undefined;
+
+  constructor(cluster: ShardsCluster, links: MemberCalls, clock: Clock, warn: Warn) {
+    this.#cluster = cluster;
+    this.#links = links;
+    this.#clock = clock;
+    this.#warn = warn;
+  }
+
+  /** The statistics of each set of shards or singleton; undefined until the first one is opened. */
+  get stats(): ShardStats[] | undefined {
+    return this.#groups?.all.size ? [...this.#groups.all.values()].map(({ stats }) => stats) : undefined;
+  }
+
+  shards(name: string, options: unknown): Shards {
+    const { count = SHARD_COUNT_DEFAULT, ...others } = optionsArgument(options, { count: NUMBER, ...SINGLETON_FORMS });
+    if (!isIntegerWithin(count, 1, SHARD_COUNT_MAX))
+      throw invalidArgument(invalidValue('count', count, `a whole number from 1 to ${SHARD_COUNT_MAX}`));
+    return this.#open(name, count, others) as Shards;
+  }
+
+  singleton(name: string, options: unknown): Singleton {
+    return this.#open(name, SINGLETON, optionsArgument(options, SINGLETON_FORMS)) as Singleton;
+  }
+
+  intercept(interceptor: CallInterceptor): () => void {
+    if (typeof interceptor !== 'function')
+      throw invalidArgument(invalidValue('interceptor', interceptor, 'a function'));
+    return this.#interceptors.add(interceptor);
+  }
+
+  async overview(): Promise<ShardsStatus[]> {
+    return this.#clock.during(this.#all().overview());
+  }
+
+  handler(service: number): Handler | undefined {
+    return this.#groups ? this.#groups.handler(service) : absentHandler(service, this.#bootId);
+  }
+
+  onMemberChange(member: { readonly name: string }): void {
+    this.#groups?.onMemberChange(member.name);
+  }
+
+  onZoneChange(zone: string, isLost: boolean): void {
+    if (isLost) this.#lostZones.add(zone);
+    else this.#lostZones.delete(zone);
+    this.#groups?.onZoneChange();
+  }
+
+  /** Drains everything that this member hosts. Returns undefined when it hosts nothing. */
+  drain(): Promise<Drained[]> | undefined {
+    if (this.#cluster.isStopped) return undefined;
+    this.#lostBeforeDrain ??= this.#statesLost;
+    const drains = this.#openGroups.flatMap(({ host }) => host?.drain(undefined) ?? []);
+    return drains.length > 0 ? this.#clock.during(Promise.all(drains)) : undefined;
+  }
+
+  /**
+   * Starts a drain that an operator has requested. The process keeps running, so the drain has no deadline. Returns the
+   * number of shards that will move. If this member is the last host of a set of shards, it drains nothing and returns
+   * the name of that set.
+   */
+  startDrain(): number | string {
+    const last = this.#openGroups.find(({ host }) => host?.isLast);
+    if (last) return last.context.name;
+    const hosts = this.#openGroups.flatMap(({ host }) => host ?? []);
+    for (const host of hosts) void host.drain(0);
+    return hosts.reduce((sum, { copies }) => sum + copies.size, 0);
+  }
+
+  /** Throws ERR_STATE_LOST when drain() has discarded state. */
+  assertNoLoss(): void {
+    const count = this.#statesLost - (this.#lostBeforeDrain ?? this.#statesLost);
+    if (count > 0)
+      throw new HearsayError('ERR_STATE_LOST', `this node has left, and discarded the state of ${count} of its shards`);
+  }
+
+  stop(): void {
+    this.#groups?.stop();
+  }
+
+  abortAll(): void {
+    for (const { host } of this.#openGroups) host?.copies.abortAll();
+  }
+
+  get #openGroups(): Group[] {
+    return [...(this.#groups?.all.values() ?? [])];
+  }
+
+  get #statesLost(): number {
+    return this.#openGroups.reduce((sum, { context }) => sum + context.counters.statesLost, 0);
+  }
+
+  get #bootId(): number {
+    return this.#cluster.member(this.#cluster.name)?.startedAt ?? 0;
+  }
+
+  #open(name: unknown, count: number, options: Readonly<Record<string, unknown>>): Shards | Singleton {
+    const { quorum = 1, takeoverMs: takeover, minUptimeMs: minUptime, ...callbacks } = options;
+    const takeoverMs = msArgument('takeoverMs', takeover, TAKEOVER_MS_DEFAULT);
+    const minUptimeMs = msArgument('minUptimeMs', minUptime, 0);
+    if (takeoverMs > TAKEOVER_MS_MAX)
+      throw invalidArgument(invalidValue('takeoverMs', takeoverMs, `at most ${TAKEOVER_MS_MAX} ms`));
+    if (typeof name !== 'string' || !NAME_PATTERN.test(name))
+      throw invalidArgument(invalidValue('name', name, '1 to 128 letters, digits or characters of "_.:/-"'));
+    if (!isIntegerWithin(quorum, 1, QUORUM_MAX))
+      throw invalidArgument(invalidValue('quorum', quorum, `a whole number from 1 to ${QUORUM_MAX}`));
+    for (const [field, callback] of Object.entries(callbacks)) functionArgument(field, callback);
+    const { gain, answer, lose, merge, onLoss } = callbacks;
+    if (!lose && (merge || onLoss))
+      throw invalidArgument('lose: expected a function, because `merge` and `onLoss` get what it returns');
+    if (!gain && (answer || lose))
+      throw invalidArgument('gain: expected a function, because only a host has `answer` or `lose`');
+    const known = this.#opened.get(name);
+    if (known && known instanceof Singleton !== (count === SINGLETON))
+      throw invalidArgument(
+        `name: ${JSON.stringify(name)} is open already as ${count === SINGLETON ? 'shards' : 'a singleton'}`,
+      );
+    if (!known && this.#opened.size >= SHARD_NAMES_MAX)
+      throw invalidArgument(`name: ${SHARD_NAMES_MAX} names are open already`);
+    const group = this.#all().open(name);
+    if (gain && group.host) throw invalidArgument(`gain: this member is a host of ${JSON.stringify(name)} already`);
+    const isJob = count === SINGLETON && !answer && !lose;
+    if (gain)
+      group.becomeHost({ count, quorum, takeoverMs, minUptimeMs, callbacks: { ...callbacks, isJob } as Callbacks });
+    const opened = known ?? (count === SINGLETON ? new Singleton(group) : new Shards(group, count));
+    this.#opened.set(name, opened);
+    return opened;
+  }
+
+  #isInLostZone(member: Member): boolean {
+    return this.#lostZones.size > 0 && this.#lostZones.has(zoneNameOf(member));
+  }
+
+  #all(): Groups {
+    const cluster = this.#cluster;
+    if (cluster.isStopped) throw stopped();
+    this.#groups ??= new Groups({
+      node: cluster.name,
+      bootId: this.#bootId,
+      clock: this.#clock,
+      map: hostMapOf(cluster.map(HOSTS_MAP, cluster.mapNames().includes(HOSTS_MAP) ? undefined : MAP_OPTIONS)),
+      calls: this.#links.calls,
+      renewLeases: (request) => this.#links.renewLeases(request),
+      interceptors: this.#interceptors,
+      nesting: new Nesting(new AsyncLocalStorage<AnswerScope>()),
+      member: (name) => {
+        const member = cluster.member(name);
+        if (!member || !isLiving(member) || this.#isInLostZone(member)) return undefined;
+        return { isSuspect: member.status === 'suspect', bootId: member.startedAt };
+      },
+      absence: (name) => {
+        const member = cluster.member(name);
+        if (member?.status === 'left' || member?.failure === 'crashed') return 'ended';
+        return member && isLiving(member) && this.#isInLostZone(member) ? 'zoneLost' : 'silent';
+      },
+      warn: this.#warn,
+    });
+    return this.#groups;
+  }
+}
+
+function hostMapOf(map: ClusterMap): HostMap {
+  return {
+    peers: () => map.peers,
+    compare: (member) =>
+      map.exchange(member).then(
+        ({ isComplete, needsFull }) => isComplete && !needsFull,
+        () => false,
+      ),
+    synced: () => map.synced().catch(() => undefined),
+    write: (name, record) => map.own.setJson(name, record),
+    read: (member, name) => map.of(member).get(name),
+    *entries() {
+      for (const member of map.owners())
+        for (const [name, record] of map.of(member).entries()) yield [member, name, record];
+    },
+    onRecord: (listener) =>
+      map.on('change', ({ owner, key, value }) => {
+        if (owner !== undefined && value !== undefined) listener(owner, key, value);
+      }),
+  };
+}

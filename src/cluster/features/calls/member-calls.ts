@@ -1,0 +1,162 @@
+import { Calls, type LinkStats } from '../../../calls/calls.ts';
+import type { LeaseRequest } from '../../../calls/lease-port.ts';
+import { type LinkEvent, RECORD_DATA_BYTES } from '../../../calls/link-port.ts';
+import type { LinkListener } from '../../../calls/raw-links.ts';
+import { type Handler, type Outcome, SERVICE, type Service } from '../../../calls/request.ts';
+import type { GossipEvent, MemberInfo } from '../../../protocol/base/types.ts';
+import type { Address } from '../../../util/address.ts';
+import type { Clock } from '../../../util/clock.ts';
+import { HearsayError } from '../../../util/errors.ts';
+import { STATUS } from '../../../wire/constants.ts';
+import { stopped } from '../../bridge/abort.ts';
+import type { Bridge } from '../../bridge/bridge.ts';
+import type { Member } from '../../members/member.ts';
+
+/** After this node has left the cluster, how long it waits for outstanding replies on its links, ms. */
+const GOODBYE_MS = 1000;
+
+/** What the links need from their Cluster. */
+export interface MemberCallsPort {
+  readonly clock: Clock;
+  bridge(): Bridge;
+  member(name: string): Member | undefined;
+  handler(service: number): Handler | undefined;
+  events(events: readonly GossipEvent[], taken: () => void): void;
+  acceptTopics(id: number, member: string): LinkListener;
+  warn(fields: object, message: string): void;
+}
+
+/** The links of a Cluster to other members. Their state is created lazily, so a Cluster without links pays nothing. */
+export class MemberCalls {
+  readonly #port: MemberCallsPort;
+  #calls: Calls | undefined;
+  /** Events that wait until the program has had the chance to set its handlers. */
+  #held: (readonly LinkEvent[])[] | undefined = [];
+  #isStopped = false;
+
+  constructor(port: MemberCallsPort) {
+    this.#port = port;
+  }
+
+  get calls(): Calls {
+    this.#calls ??= this.#open();
+    return this.#calls;
+  }
+
+  /** The statistics of the links; undefined until the first link exists. */
+  get stats(): LinkStats | undefined {
+    return this.#calls?.stats;
+  }
+
+  receive(events: readonly LinkEvent[]): void {
+    if (this.#held) this.#held.push(events);
+    else if (!this.#isStopped) this.calls.receive(events);
+  }
+
+  release(): void {
+    const held = this.#held ?? [];
+    this.#held = undefined;
+    for (const events of held) this.receive(events);
+  }
+
+  onMemberChange(member: MemberInfo): void {
+    if (this.#calls && member.status > STATUS.suspect) this.#calls.onGone(member.name, member.status === STATUS.left);
+  }
+
+  renewLeases(request: LeaseRequest): void {
+    // Errors are ignored, because the call fails only when the node has stopped.
+    if (!this.#isStopped)
+      this.#port
+        .bridge()
+        .call('renewLeases', request)
+        .catch(() => undefined);
+  }
+
+  /** True when a link may be opened: this node is running, and the name belongs to a living hearsay member. */
+  mayReach(name: string): boolean {
+    const member = this.#isStopped ? undefined : this.#port.member(name);
+    return member?.extended === true && (member.status === 'alive' || member.status === 'suspect');
+  }
+
+  /**
+   * Sends a reliable message over the link to a member. If the message is too long or the link does not accept it,
+   * `otherwise` is called to send the message on a stream of its own.
+   */
+  async send(
+    to: string,
+    data: Uint8Array,
+    hasTopic: boolean,
+    otherwise: (data: Uint8Array) => Promise<unknown>,
+  ): Promise<unknown> {
+    if (data.length > RECORD_DATA_BYTES || !this.mayReach(to) || to === this.#port.bridge().hello.name)
+      return otherwise(data);
+    const body = prefixed(hasTopic ? 1 : 0, data);
+    const outcome = await this.request(to, SERVICE.messages, body);
+    if (outcome instanceof Uint8Array) return undefined;
+    if (!outcome.isSent) return otherwise(body.subarray(1));
+    throw this.#isStopped ? stopped() : new HearsayError('ERR_STREAM_FAILED', `send to ${to}: ${outcome.why}`);
+  }
+
+  request(to: string, service: Service, body: Uint8Array, timeoutMs?: number): Promise<Outcome> {
+    const { clock } = this.#port;
+    const outcome = new Promise<Outcome>((resolve) => {
+      const request = this.calls.request(to, service, body, (result) => {
+        cancel?.();
+        resolve(result);
+      });
+      const cancel = timeoutMs === undefined ? undefined : clock.after(timeoutMs, () => request.cancel('timed out'));
+    });
+    return clock.during(outcome);
+  }
+
+  /** Resolves when the queued messages are written, or after `limitMs`. */
+  flushed(limitMs: number): Promise<void> | undefined {
+    return this.#calls?.flushed(limitMs);
+  }
+
+  /** Closes the links gracefully, so that callers know which of their requests ran. */
+  goodbye(timeoutMs: number): Promise<void> | undefined {
+    return this.#calls?.goodbye(Math.min(GOODBYE_MS, timeoutMs || GOODBYE_MS));
+  }
+
+  get isStopped(): boolean {
+    return this.#isStopped;
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    this.#calls?.stop();
+  }
+
+  #open(): Calls {
+    const { clock, handler, events, acceptTopics, warn } = this.#port;
+    const bridge = this.#port.bridge();
+    return new Calls({
+      name: bridge.hello.name,
+      clock,
+      drive: (commands) => bridge.drivePeerLinks(commands),
+      nextPass: (run) => (bridge.nextPass ? bridge.nextPass(run) : clock.soon(run)),
+      handler,
+      message: (from, address, body, taken) => events([eventOf(from, address, body)], taken),
+      acceptTopics,
+      warn,
+    });
+  }
+}
+
+const TOPIC_MESSAGE = { kind: 'topic', via: 'stream' } as const;
+
+/** The first byte of `body` is 1 if the message has a topic. */
+function eventOf(from: string, address: Address, body: Uint8Array): GossipEvent {
+  const payload = body.subarray(1);
+  if (body[0] === 1) return { type: 'layer', layer: 'topics', from, payload, feature: TOPIC_MESSAGE };
+  return { type: 'message', from, address, payload, via: 'stream' };
+}
+
+/** A copy of `data`, prefixed with the byte `first`. */
+export function prefixed(first: number, data: Uint8Array): Uint8Array {
+  const out = new Uint8Array(1 + data.length);
+  out[0] = first;
+  out.set(data, 1);
+  return out;
+}

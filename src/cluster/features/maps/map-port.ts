@@ -1,0 +1,67 @@
+import { MapDriver } from '../../../driver/map-driver.ts';
+import { chooseBackend } from '../../../kernels/backend.ts';
+import type { MapCommand } from '../../../layers/maps.ts';
+import type { MapEvent } from '../../../protocol/built-in.ts';
+import type { Clock } from '../../../util/clock.ts';
+import type { Bridge } from '../../bridge/bridge.ts';
+import { type MapWarning, mapWarnings } from './map-warnings.ts';
+
+/** The engine, as its maps see it. */
+export interface MapEngine extends Pick<Bridge, 'members' | 'member' | 'driveMaps'> {
+  readonly hello: Pick<Bridge['hello'], 'name' | 'backend'>;
+}
+
+/** Connects the maps of a node, on the application's thread, with its engine. */
+export class MapPort {
+  readonly driver: MapDriver;
+  readonly #engine: MapEngine;
+  /** The callbacks of the commands whose result is awaited. */
+  readonly #awaited = new Map<number, (isWritten: boolean) => void>();
+  /** The commands of this turn. They cross to the engine together, and a message to many members is cloned once. */
+  #commands: MapCommand[] = [];
+  #lastId = 0;
+
+  constructor(engine: MapEngine, seed: number, clock: Clock, warn: MapWarning) {
+    const { name, backend } = engine.hello;
+    this.#engine = engine;
+    this.driver = new MapDriver({
+      node: name,
+      seed,
+      // If the engine is native, ask for 'auto' rather than 'native', so that this thread can fall back to JS. In a
+      // bundled application, only the worker thread may be able to find the addon.
+      kernel: chooseBackend(backend.name === 'js' ? 'js' : 'auto').mapRecords,
+      clock,
+      members: () => engine.members(),
+      member: (member) => engine.member(member),
+      announce: (done) => engine.driveMaps([{ kind: 'open', id: this.#idOf(done) }]),
+      send: ({ to, bytes, isReliable, isDense }, sent) =>
+        void this.#commands.push({ kind: 'send', to, bytes, isReliable, isDense, id: sent ? this.#idOf(sent) : 0 }),
+      setChecksum: (mapId, checksum) => void this.#commands.push({ kind: 'checksum', mapId, checksum }),
+      flush: () => this.#flush(),
+      ...mapWarnings(name, clock, warn),
+    });
+  }
+
+  receive(event: MapEvent, from: string, payload: Uint8Array): void {
+    if (event.kind === 'mapMessage') this.driver.receive(from, payload);
+    else if (event.kind === 'mapDiffers') this.driver.repair(from, event.id);
+    else if (event.kind === 'mapsUnsupported') this.driver.noteNoLayer(from);
+    else {
+      const done = this.#awaited.get(event.id);
+      this.#awaited.delete(event.id);
+      done?.(event.isWritten);
+    }
+  }
+
+  #idOf(done: (isWritten: boolean) => void): number {
+    this.#awaited.set(++this.#lastId, done);
+    return this.#lastId;
+  }
+
+  #flush(): void {
+    const commands = this.#commands;
+    if (commands.length === 0) return;
+    this.#commands = [];
+    this.#engine.driveMaps(commands);
+  }
+}

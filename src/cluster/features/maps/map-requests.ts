@@ -1,0 +1,79 @@
+// What a leaf or an operator can ask of a member that holds a map. Requests and answers use encodeMixed().
+import type { MapOptions } from '../../../maps/map-options.ts';
+import { invalidArgument } from '../../../util/error-helpers.ts';
+import { HearsayError } from '../../../util/errors.ts';
+import { isRecord } from '../../input/checks.ts';
+import { encodeMixed, type LeafRequest } from '../../leaf/request.ts';
+import type { ClusterMap } from './map.ts';
+
+/** The size limit of the map entries in one answer to a leaf. Each character of a key counts as one byte. */
+export const ENTRIES_BYTES_MAX = 1024 * 1024;
+/** The size limit of a list of keys, which has to fit into one message of the layer `maps`. */
+const KEYS_BYTES_MAX = 16 * 1024 * 1024;
+
+export type MapRequest =
+  | Extract<LeafRequest, { readonly map: string }>
+  | { readonly do: 'keys'; readonly map: string; readonly prefix: string }
+  | { readonly do: 'options'; readonly map: string };
+
+/** A map with the options that it was opened with. */
+export interface HeldMap {
+  readonly map: ClusterMap;
+  readonly options: MapOptions;
+}
+
+/** Validates a request from the network. */
+export function isMapRequest(request: unknown): request is MapRequest {
+  if (!isRecord(request) || typeof request['map'] !== 'string') return false;
+  const { do: verb, key, prefix } = request;
+  if (verb === 'get' || verb === 'set' || verb === 'delete') return typeof key === 'string';
+  return verb === 'options' || ((verb === 'entries' || verb === 'keys') && typeof prefix === 'string');
+}
+
+export function isWrite(request: MapRequest): boolean {
+  return request.do === 'set' || request.do === 'delete';
+}
+
+/** Runs a request, and returns its answer. `value` is the value of a `set`. */
+export function answerFrom({ map, options }: HeldMap, request: MapRequest, value: Uint8Array): Uint8Array {
+  switch (request.do) {
+    case 'get': {
+      const found = map.get(request.key);
+      return encodeMixed(found !== undefined, ...(found ? [found] : []));
+    }
+    case 'set':
+      map.set(request.key, value, { ttlMs: request.ttlMs });
+      return encodeMixed(true);
+    case 'delete':
+      return encodeMixed(map.delete(request.key));
+    case 'entries':
+      return entriesOf(map, request.prefix);
+    case 'keys': {
+      const keys = encodeMixed([...map.keys({ prefix: request.prefix })]);
+      if (keys.length > KEYS_BYTES_MAX) throw tooLarge('keys', KEYS_BYTES_MAX);
+      return keys;
+    }
+    case 'options':
+      if (options.secret?.length)
+        throw invalidArgument(`map: ${JSON.stringify(map.name)} has a secret, so only its programs can hold a replica`);
+      return encodeMixed({ ...options, secret: undefined, distance: undefined });
+  }
+}
+
+function entriesOf(map: ClusterMap, prefix: string): Uint8Array {
+  const lengths: [key: string, length: number][] = [];
+  const values: Uint8Array[] = [];
+  let left = ENTRIES_BYTES_MAX;
+  for (const [key, value] of map.entries({ prefix })) {
+    left -= key.length + value.length;
+    if (left < 0) throw tooLarge('entries', ENTRIES_BYTES_MAX);
+    lengths.push([key, value.length]);
+    values.push(value);
+  }
+  return encodeMixed(lengths, ...values);
+}
+
+function tooLarge(what: string, bytesMax: number): HearsayError {
+  const text = `${what}: expected at most ${bytesMax} bytes, and there are more; ask for a longer prefix`;
+  return new HearsayError('ERR_MESSAGE_TOO_LARGE', text);
+}

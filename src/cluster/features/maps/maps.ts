@@ -1,0 +1,166 @@
+import type { MapDriver } from '../../../driver/map-driver.ts';
+import type { MapOptions } from '../../../maps/map-options.ts';
+import type { MapUsage } from '../../../maps/replicated-map.ts';
+import type { MemberInfo } from '../../../protocol/base/types.ts';
+import type { Clock } from '../../../util/clock.ts';
+import { HearsayError } from '../../../util/errors.ts';
+import { STATUS } from '../../../wire/constants.ts';
+import type { ClusterSettings } from '../../bridge/attachment.ts';
+import { BorrowedMaps } from './borrowed-maps.ts';
+import { ClusterMap } from './map.ts';
+import { MAP_REQUEST_MS, MapHolders } from './map-holders.ts';
+import { answerFrom, type HeldMap, isWrite, type MapRequest } from './map-requests.ts';
+import type { MapWarning } from './map-warnings.ts';
+
+/** How long a leaving node waits for a handover of its maps that makes no progress, ms. */
+const HAND_OVER_IDLE_MS = 2500;
+
+/**
+ * The maps of one Cluster. They are on the application's thread, so that reading and writing are synchronous.
+ */
+export class ClusterMaps {
+  readonly #driver: MapDriver;
+  readonly #clock: Clock;
+  readonly #warn: MapWarning;
+  readonly #maps = new Map<string, HeldMap>();
+  readonly #holders: MapHolders;
+  readonly #borrowed: BorrowedMaps;
+  /** All requests for a map share one synced(), so that those which time out leave no waiter in the replica. */
+  readonly #firstSyncs = new WeakMap<ClusterMap, Promise<number>>();
+  #isLeaving = false;
+
+  constructor(driver: MapDriver, clock: Clock, warn: MapWarning, lostZones: Iterable<string>) {
+    this.#driver = driver;
+    this.#clock = clock;
+    this.#warn = warn;
+    this.#holders = new MapHolders(driver, clock, (...asked) => this.#serve(...asked));
+    this.#borrowed = new BorrowedMaps(
+      clock,
+      (name, options) => new ClusterMap(driver.open(name, options), clock, warn, () => {}),
+      (map) => this.#synced(map),
+    );
+    for (const zone of lostZones) driver.onZoneChange(zone, true);
+  }
+
+  open(name: string, options: MapOptions | undefined): ClusterMap {
+    this.#borrowed.end(name);
+    const known = this.#maps.get(name);
+    if (known) {
+      if (options !== undefined) {
+        throw new HearsayError(
+          'ERR_ARGUMENT_INVALID',
+          `map: ${JSON.stringify(name)} is open already; give options only the first time, or close() it before`,
+        );
+      }
+      return known.map;
+    }
+    const map = new ClusterMap(this.#driver.open(name, options), this.#clock, this.#warn, () =>
+      this.#maps.delete(name),
+    );
+    this.#maps.set(name, { map, options: { ...options } });
+    return map;
+  }
+
+  /**
+   * Runs the request of a leaf or an operator: here if our program has the map open, and otherwise at a member that
+   * has. Rejects with ERR_MAP_UNAVAILABLE when there is none.
+   */
+  async request(request: MapRequest, value: Uint8Array): Promise<Uint8Array> {
+    const answer =
+      (await this.#serve(request, value)) ??
+      (this.#borrowed.has(request.map) ? undefined : await this.#holders.ask(request, value)) ??
+      (await this.#serveOlder(request, value)) ??
+      // Our program may have opened the map in the meantime.
+      (await this.#serve(request, value));
+    if (answer) return answer;
+    const text = `map: no member has a map ${JSON.stringify(request.map)}; open it on a member with cluster.map()`;
+    throw new HearsayError('ERR_MAP_UNAVAILABLE', text);
+  }
+
+  async #serve(
+    request: MapRequest,
+    value: Uint8Array,
+    untilMs = Number.POSITIVE_INFINITY,
+  ): Promise<Uint8Array | undefined> {
+    const held = this.#maps.get(request.map);
+    if (!held) return undefined;
+    if (!held.map.isEstablished) await this.#synced(held.map);
+    // A write after the handover would be lost, so a leaving node passes it on to the next holder.
+    if (this.#maps.get(request.map) !== held || (this.#isLeaving && isWrite(request))) return undefined;
+    return this.#clock.wallMs() < untilMs ? answerFrom(held, request, value) : undefined;
+  }
+
+  async #serveOlder(request: MapRequest, value: Uint8Array): Promise<Uint8Array | undefined> {
+    const { older } = this.#driver.holdersOf(request.map);
+    if (this.#maps.has(request.map) || (older.length === 0 && !this.#borrowed.has(request.map))) return undefined;
+    const held = await this.#borrowed.borrow(request.map, older);
+    return held && answerFrom(held, request, value);
+  }
+
+  /** Waits until a map is up to date or closed. An incomplete map counts too, because its rest will never arrive. */
+  #synced(map: ClusterMap): Promise<void> {
+    const first = this.#firstSyncs.get(map) ?? map.synced().catch(() => 0);
+    this.#firstSyncs.set(map, first);
+    return new Promise((resolve, reject) => {
+      const text = `map ${JSON.stringify(map.name)} is not synchronized after ${MAP_REQUEST_MS} ms; nothing was changed`;
+      const cancel = this.#clock.after(MAP_REQUEST_MS, () => reject(new HearsayError('ERR_TIMEOUT', text)));
+      void first.then(cancel).then(resolve);
+    });
+  }
+
+  get names(): string[] {
+    return [...this.#maps.keys()];
+  }
+
+  get usage(): MapUsage[] | undefined {
+    return this.#maps.size > 0 ? [...this.#maps.values()].map(({ map }) => map.usage) : undefined;
+  }
+
+  /**
+   * Reads the member list directly when a join has ended. The join's events may not have been delivered yet, and until
+   * then synced() would wrongly conclude that this node is alone.
+   */
+  onJoined(): void {
+    this.#driver.readMembers();
+  }
+
+  onMemberChange(member: MemberInfo): void {
+    if (member.status > STATUS.suspect) this.#holders.forget(member.name);
+    this.#driver.onMemberChange(member);
+  }
+
+  onZoneChange(zone: string, isLost: boolean): void {
+    this.#driver.onZoneChange(zone, isLost);
+  }
+
+  /**
+   * Hands the maps over to other members, then calls `leave` with the remaining time, but with at least half of
+   * `timeoutMs`.
+   *
+   * The handover continues for as long as it makes progress. It is abandoned when it has made none for
+   * HAND_OVER_IDLE_MS, or for half of `timeoutMs` if that is shorter.
+   */
+  beforeLeaving<T>(timeoutMs: number, leave: (timeoutMs: number) => Promise<T>): Promise<T> {
+    this.#isLeaving = true;
+    const beganMs = this.#clock.now();
+    const idleMs = Math.min(HAND_OVER_IDLE_MS, timeoutMs > 0 ? timeoutMs / 2 : HAND_OVER_IDLE_MS);
+    const leftMs = (): number => Math.ceil(Math.max(timeoutMs / 2, timeoutMs - (this.#clock.now() - beganMs)));
+    return this.#clock.during(new Promise((resolve) => this.#driver.handOver(idleMs, () => resolve(leave(leftMs())))));
+  }
+
+  stop(): void {
+    this.#holders.stop();
+    this.#borrowed.stop();
+    this.#driver.stop();
+    for (const { map } of this.#maps.values()) map.end();
+  }
+}
+
+/** Throws ERR_MAP_UNAVAILABLE when a node with these settings has no maps. */
+export function checkMaps({ tuning }: ClusterSettings): void {
+  if (tuning.extensions !== false) return;
+  throw new HearsayError(
+    'ERR_MAP_UNAVAILABLE',
+    'map: this node has `extensions` off, so it speaks plain memberlist, which knows no maps',
+  );
+}

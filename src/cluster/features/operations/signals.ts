@@ -1,0 +1,82 @@
+import type { Cluster as NodeCluster, Worker } from 'node:cluster';
+import nodeModule from 'node:module';
+import { isMainThread } from 'node:worker_threads';
+import { invalidArgument } from '../../../util/error-helpers.ts';
+import { errorMessage } from '../../../util/error-message.ts';
+
+/** The exit codes with which a shell reports a process that these signals have killed. */
+const EXIT_CODES = { SIGINT: 130, SIGTERM: 143 } as const;
+type Signal = keyof typeof EXIT_CODES;
+type Shutdown = () => Promise<void>;
+
+/** On the global object, because a process exits only once, however many copies of this module it has loaded. */
+const EXIT = Symbol.for('hearsay.processExit');
+const holder = globalThis as { [EXIT]?: ProcessExit };
+
+/** Implements Cluster.shutdownOnSignals(). A second call for a member replaces the first. */
+export function exitOnSignals(member: object, shutdown: Shutdown): () => void {
+  if (!isMainThread)
+    throw invalidArgument('shutdownOnSignals(): a worker thread gets no signals; call shutdown() there');
+  holder[EXIT] ??= new ProcessExit();
+  return holder[EXIT].add(member, shutdown);
+}
+
+class ProcessExit {
+  readonly #shutdowns = new Map<object, Shutdown>();
+  readonly #worker = clusterWorker();
+  #wasSignalled = false;
+  #isEnding = false;
+  #running = 0;
+
+  add(member: object, shutdown: Shutdown): () => void {
+    if (this.#shutdowns.size === 0) this.#listen('on');
+    this.#shutdowns.set(member, shutdown);
+    if (this.#isEnding) void this.#run(shutdown);
+    return () => {
+      if (this.#shutdowns.get(member) === shutdown) this.#shutdowns.delete(member);
+      if (this.#shutdowns.size === 0) this.#listen('off');
+    };
+  }
+
+  #listen(how: 'on' | 'off'): void {
+    for (const signal of Object.keys(EXIT_CODES)) process[how](signal, this.#onSignal);
+    this.#worker?.[how]('disconnect', this.#onDisconnect);
+  }
+
+  readonly #onSignal = (signal: Signal): void => {
+    if (this.#wasSignalled) process.exit(EXIT_CODES[signal]);
+    this.#wasSignalled = true;
+    this.#end();
+  };
+
+  readonly #onDisconnect = (): void => {
+    // Otherwise Node exits right after this event when the primary has died, as it does at Ctrl-C.
+    if (this.#worker) this.#worker.exitedAfterDisconnect = true;
+    this.#end();
+  };
+
+  #end(): void {
+    if (this.#isEnding) return;
+    this.#isEnding = true;
+    // A member with `unref` would let the process end as soon as its servers have closed, before it has left.
+    setInterval(() => undefined, 60_000);
+    for (const shutdown of this.#shutdowns.values()) void this.#run(shutdown);
+  }
+
+  async #run(shutdown: Shutdown): Promise<void> {
+    this.#running++;
+    await shutdown().catch((error: unknown) => {
+      process.stderr.write(`hearsay: ${errorMessage(error)}\n`);
+      // A server with an event stream never closes in time, and that does not make a deploy a failure.
+      if ((error as { code?: unknown } | undefined)?.code !== 'ERR_TIMEOUT') process.exitCode = 1;
+    });
+    // Node prints a warning, such as that of lost state, only in the next tick.
+    if (--this.#running === 0) setImmediate(() => process.exit());
+  }
+}
+
+/** Only a child process can be a worker. Others do not load node:cluster, which takes some milliseconds. */
+function clusterWorker(): Worker | undefined {
+  if (!process.connected) return undefined;
+  return (nodeModule.createRequire(process.execPath)('node:cluster') as NodeCluster).worker;
+}

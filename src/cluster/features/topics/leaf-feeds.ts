@@ -1,0 +1,159 @@
+import type { Asker } from '../../../layers/leaves/index.ts';
+import type { TopicsPort } from '../../../topics/port.ts';
+import type { Subscriber } from '../../../topics/subscriber.ts';
+import { type InterestChange, TopicIndex } from '../../../topics/topic-index.ts';
+import { HearsayError } from '../../../util/errors.ts';
+import { encodeMixed, LEAF_TOPICS_MAX, type Polled, piecesOf, type TopicRequest } from '../../leaf/request.ts';
+import type { Subscriptions, TopicGap, TopicMessage } from './topics.ts';
+
+/** The most leaves with subscriptions at one member. Each has a poll among the 1,024 open requests of leaves. */
+export const FEEDS_MAX = 512;
+/** The most that waits for one leaf. Further messages are dropped, and the leaf gets a gap. */
+export const FEED_BYTES_MAX = 1024 * 1024;
+/** The overhead that is counted for each message. */
+const MESSAGE_COST_BYTES = 64;
+/** A poll without news is answered after this time, ms. */
+const POLL_MS = 30_000;
+
+interface FeedHost extends Pick<TopicsPort, 'name' | 'clock' | 'warn'> {
+  readonly subscriptions: Subscriptions;
+  readonly subscriber: Subscriber;
+  publish(topic: string, data: Uint8Array, options: undefined, leaf: string): Promise<void>;
+}
+
+interface Feed {
+  readonly id: number;
+  readonly leaf: string;
+  /** The function that ends each subscription. */
+  readonly topics: Map<string, () => void>;
+  readonly messages: Omit<TopicMessage, 'via'>[];
+  bytes: number;
+  gap?: TopicGap['reason'] | undefined;
+  /** Answers the waiting poll. */
+  wake?: () => void;
+}
+
+/** Subscribes and publishes for the leaves that are attached to this member. */
+export class LeafFeeds {
+  readonly #host: FeedHost;
+  readonly #whenGone: (session: number) => Promise<unknown>;
+  /** undefined for a session whose subscriptions have ended. */
+  readonly #bySession = new Map<number, Feed | undefined>();
+  readonly #index = new TopicIndex<Feed>();
+  #count = 0;
+
+  constructor(host: FeedHost, whenGone: (session: number) => Promise<unknown>) {
+    this.#host = host;
+    this.#whenGone = whenGone;
+  }
+
+  async answer(asker: Asker, request: TopicRequest, bytes: Uint8Array): Promise<Uint8Array> {
+    if (request.do === 'poll') return this.#poll(this.#find(asker, request.feed));
+    if (request.do === 'publish') {
+      const data = piecesOf(
+        bytes,
+        request.messages.map(([, length]) => length),
+      );
+      await Promise.all(
+        request.messages.map(([topic], i) => this.#host.publish(topic, data[i] as Uint8Array, undefined, asker.name)),
+      );
+    } else {
+      if (request.feed > (this.#bySession.get(asker.session)?.id ?? 0)) this.#open(asker, request.feed);
+      const feed = this.#find(asker, request.feed);
+      for (const change of request.changes) this.#change(feed, change);
+      if (feed.topics.size === 0) this.#close(asker.session);
+      await this.#host.subscriber.subscribed();
+    }
+    return encodeMixed(true);
+  }
+
+  /** Queues a copy of a published message for the leaves that subscribe to it. A leaf delivers its own itself. */
+  offer(from: string, topic: string, data: Uint8Array): void {
+    const feeds = this.#index.match(topic);
+    if (feeds.length === 0) return;
+    const message = { from, topic, data: new Uint8Array(data) };
+    const bytes = MESSAGE_COST_BYTES + from.length + topic.length + data.length;
+    for (const feed of new Set(feeds)) {
+      if (feed.leaf === from) continue;
+      if (feed.bytes + bytes <= FEED_BYTES_MAX) {
+        feed.messages.push(message);
+        feed.bytes += bytes;
+      } else {
+        feed.gap = 'overflow';
+        const text = `more than ${FEED_BYTES_MAX} bytes wait for the leaf ${JSON.stringify(feed.leaf)}, so it misses messages`;
+        this.#host.warn('HEARSAY_SLOW_SUBSCRIBER', feed.leaf, text);
+      }
+      feed.wake?.();
+    }
+  }
+
+  #find({ session }: Asker, id: number): Feed {
+    const feed = this.#bySession.get(session);
+    if (feed === undefined || feed.id !== id) throw new HearsayError('ERR_TIMEOUT', 'subscribe: the feed has ended');
+    return feed;
+  }
+
+  #open({ session, name }: Asker, id: number): void {
+    const forget = (): void => {
+      this.#close(session);
+      this.#bySession.delete(session);
+    };
+    if (!this.#bySession.has(session)) this.#whenGone(session).then(forget, forget);
+    this.#close(session);
+    if (this.#count >= FEEDS_MAX)
+      throw new HearsayError(
+        'ERR_TOPIC_LIMIT',
+        `subscribe: ${FEEDS_MAX} leaves subscribe at ${this.#host.name}; use more members`,
+      );
+    this.#count++;
+    this.#bySession.set(session, { id, leaf: name, topics: new Map(), messages: [], bytes: 0 });
+  }
+
+  #close(session: number): void {
+    const feed = this.#bySession.get(session);
+    this.#bySession.set(session, undefined);
+    if (!feed) return;
+    this.#count--;
+    for (const end of feed.topics.values()) end();
+    feed.wake?.();
+  }
+
+  #change(feed: Feed, { topic, isPrefix, isWanted }: InterestChange): void {
+    const key = `${isPrefix} ${topic}`;
+    if (!isWanted) feed.topics.get(key)?.();
+    if (!isWanted || feed.topics.has(key)) return;
+    if (feed.topics.size >= LEAF_TOPICS_MAX)
+      throw new HearsayError('ERR_TOPIC_LIMIT', `subscribe: a leaf has at most ${LEAF_TOPICS_MAX} topics`);
+    const onGap = ({ reason }: TopicGap): void => {
+      feed.gap = reason;
+      feed.wake?.();
+    };
+    // The messages come through offer(), because a listener would also get those that send() addresses to this member.
+    const unsubscribe = this.#host.subscriptions.add(topic, () => {}, { prefix: isPrefix, onGap });
+    this.#index.add(topic, isPrefix, feed);
+    feed.topics.set(key, () => {
+      unsubscribe();
+      this.#index.delete(topic, isPrefix, feed);
+      feed.topics.delete(key);
+    });
+  }
+
+  async #poll(feed: Feed): Promise<Uint8Array> {
+    feed.wake?.();
+    if (feed.messages.length === 0 && !feed.gap) {
+      const cancel = this.#host.clock.after(POLL_MS, () => feed.wake?.());
+      await new Promise<void>((resolve) => {
+        feed.wake = resolve;
+      });
+      cancel();
+    }
+    const messages = feed.messages.splice(0);
+    const head: Polled = {
+      messages: messages.map(({ from, topic, data }) => [from, topic, data.length]),
+      gap: feed.gap,
+    };
+    feed.bytes = 0;
+    feed.gap = undefined;
+    return encodeMixed(head, ...messages.map(({ data }) => data));
+  }
+}

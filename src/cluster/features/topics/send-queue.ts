@@ -1,0 +1,241 @@
+import { assert } from '../../../util/assert.ts';
+import { concatBytes } from '../../../util/bytes.ts';
+import type { Clock } from '../../../util/clock.ts';
+import { HearsayError } from '../../../util/errors.ts';
+import { Fifo } from '../../../util/fifo.ts';
+import { SharedBudget } from '../../../util/shared-budget.ts';
+import { STREAM_LIMITS } from '../../../wire/stream-limits.ts';
+import { calledFromHere } from '../../bridge/abort.ts';
+import type { Bridge, RuntimeCommands } from '../../bridge/bridge.ts';
+import type { BroadcastMode, Delivery } from '../../bridge/delivery.ts';
+import { BroadcastBatch, type Results } from './broadcast-batch.ts';
+
+/**
+ * Maximum number of calls that are passed to the engine before its timers and sockets get to run. This is a few ms of
+ * work.
+ */
+const CALLS_PER_TURN = 32;
+/**
+ * For pacing, this many messages of a broadcast batch count as one call, because they cost the engine about as much.
+ */
+const MESSAGES_PER_CALL = 64;
+/** Maximum number of open send() streams to one member. This is half of what a member accepts from one machine. */
+const STREAMS_PER_MEMBER = 16;
+/** A member counts as unreachable when a stream to it fails and no stream to it has succeeded for this long, ms. */
+const UNREACHABLE_MS = 1000;
+/** The memory limit for all unsettled calls of send() and broadcast(), and the overhead counted per call, bytes. */
+export const SEND_QUEUE_BYTES = 1024 * 1024 * 1024;
+export const CALL_BYTES = 2048;
+
+type Outgoing = 'send' | 'broadcast';
+
+interface Call {
+  readonly name: Outgoing;
+  readonly args: RuntimeCommands[Outgoing]['args'];
+  readonly messages: number;
+  readonly resolve: (value: unknown) => void;
+  readonly reject: (error: unknown) => void;
+}
+
+/**
+ * A queue of calls that stay in order. There is one lane for broadcasts, one for datagrams, and one for the streams to
+ * each member.
+ */
+interface Lane {
+  readonly key: string;
+  readonly waiting: Fifo<Call>;
+  /** The number of calls in flight at the engine, and its limit. */
+  open: number;
+  readonly openMax: number;
+  /** When a call last succeeded, or the lane was opened. */
+  workedMs: number;
+}
+
+const BROADCASTS = 'broadcast';
+const UNLIMITED = Number.POSITIVE_INFINITY;
+
+/** The engine, as the queue sees it. */
+export type SendPort = Pick<Bridge, 'call' | 'barrier'>;
+
+/**
+ * The queue of a program's messages to its engine. A burst of calls would keep the engine's thread busy for so long
+ * that other members would suspect this node. So the calls wait here and reach the engine a few at a time.
+ *
+ * Broadcasts are queued in batches. A batch ends when it is full, when a broadcast has different options, and with the
+ * turn of the event loop. The first broadcast of a turn is sent at once, because the program may block its thread right
+ * afterwards. It is batched too if the program made several broadcasts in the last turn in which it made any.
+ */
+export class SendQueue {
+  readonly #engine: SendPort;
+  readonly #clock: Clock;
+  readonly #mayBatch: boolean;
+  readonly #budget: SharedBudget;
+  readonly #lanes = new Map<string, Lane>();
+  /** The lanes that have a call ready to start. They are served round-robin. */
+  readonly #ready = new Set<Lane>();
+  #callsLeft = CALLS_PER_TURN;
+  #onProgress: (() => void) | undefined;
+  #batch: BroadcastBatch | undefined;
+  #broadcastsInTurn = 0;
+  #wasBurst = false;
+  #hasBroadcast = false;
+
+  constructor(engine: SendPort, clock: Clock, mayBatch: boolean, bytesMax = SEND_QUEUE_BYTES) {
+    this.#engine = engine;
+    this.#clock = clock;
+    this.#mayBatch = mayBatch;
+    this.#budget = new SharedBudget(bytesMax);
+  }
+
+  /** Copies the data, so the program may reuse its buffer. */
+  send(to: string, data: Uint8Array, isReliable: boolean, hasTopic = false): Promise<unknown> {
+    const [key, openMax] = isReliable ? [`stream ${to}`, STREAMS_PER_MEMBER] : ['datagram', UNLIMITED];
+    return this.#queue('send', key, openMax, 1, data.length, [to, new Uint8Array(data), isReliable, hasTopic]);
+  }
+
+  /** Broadcasts a copy of `head` and `data` as one message. */
+  broadcast(head: Uint8Array, data: Uint8Array, mode: BroadcastMode): Promise<Delivery> {
+    const length = head.length + data.length;
+    if (this.#batch?.takes(length, mode) === false) this.#endBatch();
+    const isFirst = this.#mayBatch && this.#broadcastsInTurn++ === 0;
+    if (isFirst) this.#clock.soon(() => this.#endTurn());
+    if (!this.#mayBatch || BroadcastBatch.isTooLong(length) || (isFirst && !this.#wasBurst))
+      return this.#queueBroadcast(concatBytes([head, data]), mode, 1) as Promise<Delivery>;
+    this.#batch ??= new BroadcastBatch(mode, this.#clock);
+    return this.#batch.add(head, data);
+  }
+
+  /** True when sent() has nothing to wait for. */
+  get isIdle(): boolean {
+    return this.#lanes.size === 0 && !this.#batch && !this.#hasBroadcast;
+  }
+
+  /** Forgets all calls, when a simulated process has crashed. They never settle, and leave() must not wait for them. */
+  abandon(): void {
+    this.#lanes.clear();
+    this.#batch = undefined;
+    this.#hasBroadcast = false;
+  }
+
+  /** Resolves with true when the engine has sent all messages, or with false after `limitMs`. */
+  sent(limitMs: number): Promise<boolean> {
+    this.#endBatch();
+    const sent = new Promise<boolean>((resolve) => {
+      const cancel = this.#clock.after(limitMs, () => resolve(false));
+      const done = (): void => {
+        cancel();
+        resolve(true);
+      };
+      this.#onProgress = () => {
+        if (this.#lanes.size > 0) return;
+        this.#onProgress = undefined;
+        // A broadcast without `ack` settles before the engine has finished it.
+        if (this.#hasBroadcast) this.#engine.call('broadcastsSent').then(done, done);
+        else done();
+      };
+      this.#onProgress();
+    });
+    return this.#clock.during(sent);
+  }
+
+  /** Passes all calls to the engine, which is about to stop. It sends those that it still can, and rejects the rest. */
+  flush(): void {
+    this.#endBatch();
+    for (const lane of this.#lanes.values()) while (lane.waiting.size > 0) this.#start(lane);
+  }
+
+  #endTurn(): void {
+    this.#wasBurst = this.#broadcastsInTurn > 1;
+    this.#broadcastsInTurn = 0;
+    this.#endBatch();
+  }
+
+  #endBatch(): void {
+    const batch = this.#batch;
+    this.#batch = undefined;
+    batch?.end((...call) => this.#queueBroadcast(...call));
+  }
+
+  #queueBroadcast(data: Uint8Array, mode: BroadcastMode, messages: number): Promise<Results> {
+    this.#hasBroadcast = true;
+    return this.#queue('broadcast', BROADCASTS, UNLIMITED, messages, data.length, [data, mode]) as Promise<Results>;
+  }
+
+  async #queue(
+    name: Outgoing,
+    key: string,
+    openMax: number,
+    messages: number,
+    length: number,
+    args: Call['args'],
+  ): Promise<unknown> {
+    // Pass an oversized message on, so that the engine refuses it with an error that names the limit.
+    if (length > STREAM_LIMITS.userBytes) return await this.#engine.call(name, ...args);
+    const bytes = CALL_BYTES * messages + length;
+    if (!this.#budget.allows(key, bytes)) {
+      const text = `${name}: ${this.#budget.bytes} bytes of messages wait to be sent; await earlier calls before making more`;
+      throw new HearsayError('ERR_SEND_QUEUE_FULL', text);
+    }
+    const lane = this.#lanes.get(key) ?? { key, waiting: new Fifo(), open: 0, openMax, workedMs: this.#clock.now() };
+    this.#lanes.set(key, lane);
+    this.#budget.add(key, bytes);
+    try {
+      const result = new Promise((resolve, reject) => lane.waiting.push({ name, args, messages, resolve, reject }));
+      this.#proceed(lane);
+      return await this.#clock.during(result);
+    } catch (error) {
+      throw calledFromHere(error);
+    } finally {
+      this.#budget.add(key, -bytes);
+    }
+  }
+
+  /**
+   * Starts as many queued calls as the limits allow. `changed` is a lane in which a call was just added or finished.
+   */
+  #proceed(changed?: Lane): void {
+    assert((changed?.open ?? 0) >= 0, 'a call settles once');
+    if (changed?.waiting.size) this.#ready.add(changed);
+    else if (changed?.open === 0) this.#lanes.delete(changed.key);
+    for (const lane of this.#ready) {
+      if (this.#callsLeft <= 0) break;
+      this.#ready.delete(lane);
+      if (lane.waiting.size === 0 || lane.open >= lane.openMax) continue;
+      this.#callsLeft -= Math.ceil((lane.waiting.first as Call).messages / MESSAGES_PER_CALL);
+      this.#start(lane);
+      this.#ready.add(lane);
+      if (this.#callsLeft <= 0) this.#awaitTurn();
+    }
+    this.#onProgress?.();
+  }
+
+  #awaitTurn(): void {
+    this.#engine.barrier(() => {
+      this.#callsLeft = CALLS_PER_TURN;
+      this.#proceed();
+    });
+  }
+
+  #start(lane: Lane): void {
+    const { name, args, resolve, reject } = lane.waiting.shift() as Call;
+    lane.open++;
+    this.#engine.call(name, ...args).then(
+      (value) => {
+        lane.open--;
+        lane.workedMs = this.#clock.now();
+        resolve(value);
+        this.#proceed(lane);
+      },
+      (error: unknown) => {
+        lane.open--;
+        reject(error);
+        // If the member is unreachable, also fail the calls that wait for a stream to it. Otherwise they would all run
+        // into the same timeout, STREAMS_PER_MEMBER at a time.
+        const isUnreachable =
+          (error as HearsayError).code === 'ERR_STREAM_FAILED' && this.#clock.now() - lane.workedMs >= UNREACHABLE_MS;
+        if (isUnreachable) while (lane.waiting.size > 0) lane.waiting.shift()?.reject(error);
+        this.#proceed(lane);
+      },
+    );
+  }
+}

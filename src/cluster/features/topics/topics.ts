@@ -1,0 +1,146 @@
+import { isFrame } from '../../../layers/topics/frame.ts';
+import { TopicNames } from '../../../topics/names.ts';
+import { type InterestChange, TOPICS_MAX, TopicIndex } from '../../../topics/topic-index.ts';
+import { ownBytes } from '../../../util/bytes.ts';
+import { HearsayError } from '../../../util/errors.ts';
+import { AS_IS, BOOLEAN } from '../../../util/options.ts';
+import { booleanArgument, functionArgument, optionsArgument, topicArgument } from '../../input/arguments.ts';
+import { invalidValue } from '../../input/describe.ts';
+import type { TopicCounters, TopicStats } from './topic-counters.ts';
+
+/** The topic of a message or a request. */
+export interface TopicOptions {
+  /** Keeps the traffic of one module apart from that of others. At most 255 bytes. */
+  readonly topic?: string | undefined;
+}
+
+/** A message that was sent with a topic. */
+export interface TopicMessage {
+  /** The topic that the sender gave. */
+  readonly topic: string;
+  /** Name of the sender. */
+  readonly from: string;
+  /** The payload. */
+  readonly data: Uint8Array;
+  /** 'packet' and 'stream' messages were sent to this node, a 'broadcast' to all members. publish() uses 'stream'. */
+  readonly via: 'packet' | 'stream' | 'broadcast';
+}
+
+/** Receives the messages of a topic. */
+export type TopicListener = (message: TopicMessage) => void;
+
+/** The notice that a subscription may have missed messages. */
+export interface TopicGap {
+  /** The topic or the prefix of the subscription. */
+  readonly topic: string;
+  /**
+   * - `overflow`: this program took its messages too slowly.
+   * - `pause`: this process was paused.
+   * - `failure`: a member was declared dead.
+   * - `partition`: a member or a zone was out of reach.
+   * - `loss`: a link broke, or a sender gave up on a message.
+   */
+  readonly reason: 'loss' | 'overflow' | 'pause' | 'failure' | 'partition';
+}
+
+/** Options of `subscribe()`. */
+export interface SubscriptionOptions {
+  /** Subscribes to all topics that begin with the given text. Default false. */
+  readonly prefix?: boolean | undefined;
+  /** Called when messages may have been missed. Read your state again, or clear your cache. */
+  readonly onGap?: ((gap: TopicGap) => void) | undefined;
+}
+
+/** Options of `cluster.publish()`. */
+export interface PublishOptions {
+  /** With false, the subscribers in this process do not get the message. Default true. */
+  readonly self?: boolean | undefined;
+}
+
+interface Subscription {
+  readonly topic: string;
+  readonly listener: TopicListener;
+  readonly onGap: SubscriptionOptions['onGap'];
+}
+
+export interface SubscriptionsPort {
+  /** Called when the first subscription with `onGap` is made. */
+  watchGaps(): void;
+  /** Called when a topic or a prefix gets its first subscription, or loses its last. */
+  changed(change: InterestChange): void;
+}
+
+const PUBLISH_FORMS = { self: BOOLEAN };
+const FORMS = { prefix: BOOLEAN, onGap: AS_IS };
+
+/** The listeners of topics, on the application's thread. */
+export class Subscriptions {
+  readonly index = new TopicIndex<Subscription>();
+  readonly #port: SubscriptionsPort;
+  readonly #withGaps = new Set<Subscription>();
+  readonly #names = new TopicNames();
+  readonly #counters: TopicCounters;
+  readonly #topicsMax: number;
+
+  constructor(port: SubscriptionsPort, counters: TopicCounters, topicsMax = TOPICS_MAX) {
+    this.#topicsMax = topicsMax;
+    this.#port = port;
+    this.#counters = counters;
+  }
+
+  get stats(): TopicStats[] | undefined {
+    return this.#counters.stats(this.index);
+  }
+
+  /** Returns a function that ends the subscription. Throws ERR_ARGUMENT_INVALID and ERR_TOPIC_LIMIT. */
+  add(topic: string, listener: TopicListener, options: SubscriptionOptions = {}): () => void {
+    topicArgument(topic);
+    if (typeof listener !== 'function')
+      throw new HearsayError('ERR_ARGUMENT_INVALID', invalidValue('listener', listener, 'a function'));
+    const isPrefix = booleanArgument('prefix', optionsArgument(options, FORMS).prefix, false);
+    const subscription = { topic, listener, onGap: options.onGap };
+    functionArgument('onGap', subscription.onGap);
+    if (this.index.size >= this.#topicsMax && !this.index.has(topic, isPrefix))
+      throw new HearsayError('ERR_TOPIC_LIMIT', `subscribe: expected at most ${this.#topicsMax} topics; use a prefix`);
+    if (subscription.onGap && this.#withGaps.add(subscription).size === 1) this.#port.watchGaps();
+    if (this.index.add(topic, isPrefix, subscription)) this.#port.changed({ topic, isPrefix, isWanted: true });
+    return this.#remove.bind(this, subscription, isPrefix);
+  }
+
+  #remove(subscription: Subscription, isPrefix: boolean): void {
+    const { topic } = subscription;
+    this.#withGaps.delete(subscription);
+    if (this.index.delete(topic, isPrefix, subscription)) this.#port.changed({ topic, isPrefix, isWanted: false });
+  }
+
+  /** Delivers the frame (layers/topics/frame.ts) in [start, end) of `bytes`. */
+  deliver(from: string, via: TopicMessage['via'], bytes: Uint8Array, start = 0, end = bytes.length): void {
+    if (!isFrame(bytes, start, end)) return;
+    const topic = this.#names.at(bytes, start);
+    this.#counters.received(topic);
+    const subscriptions = this.index.match(topic);
+    if (subscriptions.length === 0) return;
+    const data = ownBytes(bytes, start + 1 + (bytes[start] as number), end);
+    const message: TopicMessage = { topic, from, data, via };
+    for (const { listener } of subscriptions) listener(message);
+  }
+
+  deliverGap(reason: TopicGap['reason']): void {
+    const errors: unknown[] = [];
+    for (const { topic, onGap } of [...this.#withGaps]) {
+      this.#counters.gap(topic);
+      // A listener that throws must not hide the gap from the others.
+      try {
+        onGap?.({ topic, reason });
+      } catch (error) {
+        errors.push(error);
+      }
+    }
+    if (errors.length > 0) throw errors[0];
+  }
+}
+
+/** Whether a message also goes to the subscribers in its publisher's process. */
+export function selfOption(options: PublishOptions | undefined): boolean {
+  return options === undefined || booleanArgument('self', optionsArgument(options, PUBLISH_FORMS).self, true);
+}

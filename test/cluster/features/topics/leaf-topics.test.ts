@@ -1,0 +1,84 @@
+// @module-tag long
+import { Cluster } from 'hearsay';
+import { expect, onTestFinished, test } from 'vitest';
+import { textOf } from '../../../../src/util/bytes.ts';
+import { startNodes, TIMEOUT_MS } from '../../../helpers/clusters.ts';
+import { range } from '../../../topics/scene.ts';
+
+const POLL = { timeout: TIMEOUT_MS };
+const OPTIONS = { profile: 'lan', logger: { debug() {}, info() {}, warn() {}, error() {} } };
+
+async function startLeaf(name, core) {
+  const leaf = await Cluster.start({ role: 'leaf', name, seeds: [core.self.address] });
+  onTestFinished(() => leaf.stop());
+  return leaf;
+}
+
+function listen(node, topic, prefix = false) {
+  const [heard, gaps] = [[], []];
+  const onGap = ({ reason }) => gaps.push(reason);
+  const end = node.subscribe(topic, ({ from, data }) => heard.push(`${from} ${textOf(data)}`), { prefix, onGap });
+  return { heard, gaps, end };
+}
+
+test('leaves and members get what the others publish, once, in order and under the name of its publisher', async () => {
+  const members = await startNodes(['a', 'b', 'c'], OPTIONS);
+  const nodes = [...members, await startLeaf('phone', members[0]), await startLeaf('café'.repeat(60), members[0])];
+  const lists = nodes.flatMap((node) => [listen(node, 'room.1'), listen(node, 'room.', true)]);
+  await Promise.all(nodes.map((node) => node.subscribed()));
+  for (const node of nodes) for (const i of range(1500)) void node.publish('room.1', `${i}`);
+  for (const { heard } of lists) {
+    await expect.poll(() => heard.length, POLL).toBe(7500);
+    for (const { name } of nodes)
+      expect(heard.filter((text) => text.startsWith(`${name} `))).toEqual(range(1500).map((i) => `${name} ${i}`));
+  }
+});
+
+test('a leaf gets what its core member publishes for others, and nothing that is sent to that member', async () => {
+  const [a, b] = await startNodes(['a', 'b'], OPTIONS);
+  const phone = await startLeaf('phone', a);
+  const [atLeaf, atA, atB] = [phone, a, b].map((node) => listen(node, 't'));
+  await phone.subscribed();
+  await a.send('b', 'private', { topic: 't', reliable: true });
+  await b.send('a', 'private', { topic: 't', reliable: true });
+  await expect.poll(() => [atA.heard, atB.heard], POLL).toEqual([['b private'], ['a private']]);
+  for (const node of [phone, a, b]) await node.publish('t', 'public', { self: false });
+  await expect.poll(() => atLeaf.heard.toSorted(), POLL).toEqual(['a public', 'b public']);
+  void phone.publish('t', 'last');
+  await phone.leave();
+  await expect.poll(() => atB.heard, POLL).toContain('phone last');
+});
+
+test('a leaf gets a gap when its queue overflows or its core member crashes, and then messages again', async () => {
+  const members = await startNodes(['a', 'b'], OPTIONS);
+  const phone = await startLeaf('phone', members[0]);
+  const { heard, gaps } = listen(phone, 't');
+  await phone.subscribed();
+  const [core, other] = (await members[0].stats()).topics?.[0].subscribers ? members : members.toReversed();
+  await other.publish('t', new Uint8Array(2_000_000));
+  await other.publish('t', 'next');
+  await expect.poll(() => [heard, gaps], POLL).toEqual([[`${other.name} next`], ['overflow']]);
+  await core.stop();
+  await expect.poll(() => gaps.slice(0, 3), POLL).toEqual(['overflow', 'loss', 'loss']);
+  await other.publish('t', 'again');
+  await expect.poll(() => heard.at(-1), POLL).toBe(`${other.name} again`);
+});
+
+test('the limits of a leaf are refused clearly, and its subscriptions end at the core member', async () => {
+  const [a] = await startNodes(['a'], OPTIONS);
+  const phone = await startLeaf('phone', a);
+  const subscribers = async () => (await a.stats()).topics?.[0].subscribers ?? 0;
+  const all = range(1024).map((i) => listen(phone, `${'\u0001'.repeat(250)}${i}`));
+  expect(() => listen(phone, 'more')).toThrow(expect.objectContaining({ code: 'ERR_TOPIC_LIMIT' }));
+  await expect(phone.publish('', 'x')).rejects.toMatchObject({ code: 'ERR_ARGUMENT_INVALID' });
+  await expect(phone.publish('t', new Uint8Array(70_000))).rejects.toMatchObject({ code: 'ERR_MESSAGE_TOO_LARGE' });
+  await expect.poll(subscribers, POLL).toBe(1024);
+  for (const { end } of all) end();
+  await expect.poll(subscribers, POLL).toBe(0);
+  listen(phone, 't');
+  await phone.subscribed();
+  expect(await subscribers()).toBe(1);
+  await phone.leave();
+  await expect.poll(subscribers, POLL).toBe(0);
+  await expect(phone.publish('t', 'x')).rejects.toMatchObject({ code: 'ERR_CLUSTER_STOPPED' });
+});
