@@ -27,7 +27,7 @@ const OPAQUE: Readonly<Record<string, string>> = {
   LookupRecord: 'A result of `Lookup`, with `address`, `family`, and optionally `port` and `ttl` in ms.',
   Prng: 'A seeded random generator. `unit()` returns a number in [0, 1), and `below(n)` an integer in [0, n).',
   GossipEngine: "A simulated node's protocol engine. Programs use `sim.cluster(name)` instead.",
-  GossipEvent: 'An event of that engine. It has a `type`, and a `member` if it is about one.',
+  ProtocolEvent: 'An event of that engine. It has a `type`, and a `member` if it is about one.',
   MemberInfo: "A row of that engine's member table, with `name`, `status` and `incarnation`.",
   LeafEngine: "A simulated leaf's protocol engine.",
   LeafEvent: 'An event of that engine.',

@@ -22,7 +22,7 @@ export type MapCommand =
   /** Sets the checksum that heartbeats carry for a map; undefined when the map has closed. */
   | { readonly kind: 'checksum'; readonly mapId: number; readonly checksum: number | undefined };
 
-const MESSAGE = { kind: 'mapMessage' } as const;
+const MESSAGE = { type: 'mapMessage' } as const;
 
 /**
  * Carries the messages between the replicated maps of the members. The maps themselves are in the application's thread,
@@ -60,7 +60,7 @@ export class Maps implements Layer {
   }
 
   checksumDiffers(id: number, member: MemberRef | undefined): void {
-    this.#port.report({ kind: 'mapDiffers', id }, member?.name);
+    this.#port.report({ type: 'mapDiffers', id }, member?.name);
   }
 
   run(command: MapCommand): void {
@@ -85,7 +85,7 @@ export class Maps implements Layer {
     // member.
     if (member === undefined) this.#reportSent(id, false);
     else {
-      if (!this.#port.has(member)) this.#port.report({ kind: 'mapsUnsupported' }, to);
+      if (!this.#port.has(member)) this.#port.report({ type: 'mapsUnsupported' }, to);
       this.#port.send(member, bytes, {
         isReliable,
         isDense,
@@ -95,7 +95,7 @@ export class Maps implements Layer {
   }
 
   #reportSent(id: number, isWritten: boolean): void {
-    if (id !== 0) this.#port.report({ kind: 'mapSent', id, isWritten });
+    if (id !== 0) this.#port.report({ type: 'mapSent', id, isWritten });
   }
 
   #setChecksum(id: number, checksum: number | undefined): void {

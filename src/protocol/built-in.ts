@@ -2,35 +2,45 @@
 import type { Layer, LayerKind, LayerPort, MemberRef } from './layer.ts';
 
 /**
- * What a built-in layer reports to its Cluster. The sender and the payload are in the enclosing GossipEvent.
- * cluster/bridge/event-rules.ts says for each kind where it waits, and what overflow does.
+ * An event of one of hearsay's own layers. cluster/bridge/event-rules.ts says for each type where it waits, and what
+ * overflow does.
  */
-export type FeatureEvent =
+export type FeatureEvent = FeatureReport & {
+  readonly layer: string;
+  /** The member that caused it; '' when there is none. */
+  readonly from: string;
+  readonly payload: Uint8Array;
+  /** True when the payload is a batch of several messages (see splitBatch()). */
+  readonly isBatch?: boolean;
+};
+
+/** The fields that depend on the event's type. */
+export type FeatureReport =
   /** The payload is a frame (layers/topics/frame.ts), or a batch of frames. */
-  | { readonly kind: 'topic'; readonly via: 'packet' | 'stream' | 'broadcast' }
+  | { readonly type: 'topic'; readonly via: 'packet' | 'stream' | 'broadcast' }
   /** Messages with a topic may have been missed. */
-  | { readonly kind: 'gap'; readonly reason: 'loss' | 'overflow' | 'pause' | 'failure' | 'partition' }
-  | { readonly kind: 'progress'; readonly done: number; readonly size: number }
+  | { readonly type: 'gap'; readonly reason: 'loss' | 'overflow' | 'pause' | 'failure' | 'partition' }
+  | { readonly type: 'progress'; readonly done: number; readonly size: number }
   /** A request for the program's handler. */
-  | { readonly kind: 'question'; readonly id: number; readonly hasTopic: boolean }
+  | { readonly type: 'question'; readonly id: number; readonly hasTopic: boolean }
   /** A request that the Cluster answers itself, with its REQUEST_KIND. */
-  | { readonly kind: 'request'; readonly id: number; readonly requestKind: number }
-  | { readonly kind: 'leafRequest'; readonly id: number }
-  | { readonly kind: 'zone'; readonly zone: string; readonly isLost: boolean }
+  | { readonly type: 'request'; readonly id: number; readonly requestKind: number }
+  | { readonly type: 'leafRequest'; readonly id: number }
+  | { readonly type: 'zone'; readonly zone: string; readonly isLost: boolean }
   /** Another member had declared this one dead. */
-  | { readonly kind: 'rejoined' }
+  | { readonly type: 'rejoined' }
   /** Fences that order the events about the member `from` after its messages in a lane (see HeldEvents). */
-  | { readonly kind: 'hold' | 'release'; readonly lane: number }
+  | { readonly type: 'hold' | 'release'; readonly lane: number }
   | MapEvent;
 
 export type MapEvent =
-  | { readonly kind: 'mapMessage' }
+  | { readonly type: 'mapMessage' }
   /** A ring neighbour has another checksum for the map with this id (see Layer.checksumDiffers()). */
-  | { readonly kind: 'mapDiffers'; readonly id: number }
+  | { readonly type: 'mapDiffers'; readonly id: number }
   /** The member speaks the first version of the map protocol, and so cannot share maps with us. */
-  | { readonly kind: 'mapsUnsupported' }
+  | { readonly type: 'mapsUnsupported' }
   /** The result of sending the message with this id. */
-  | { readonly kind: 'mapSent'; readonly id: number; readonly isWritten: boolean };
+  | { readonly type: 'mapSent'; readonly id: number; readonly isWritten: boolean };
 
 /** The queue in which messages wait for the program. */
 export interface ProgramQueue {
@@ -59,7 +69,7 @@ export interface BuiltInPort extends LayerPort {
   readonly host: Readonly<Host>;
   /** Pings a member once. `done` gets this layer's part of the ack, which is empty if no ack has come. */
   ping(member: MemberRef, done: (payload: Uint8Array) => void): void;
-  report(feature: FeatureEvent, from?: string, payload?: Uint8Array, isBatch?: boolean): void;
+  report(feature: FeatureReport, from?: string, payload?: Uint8Array, isBatch?: boolean): void;
 }
 
 export interface BuiltInLayer extends Layer {

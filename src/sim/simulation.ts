@@ -7,8 +7,9 @@ import { preloadMembers } from '../kernels/arenas/preload-members.ts';
 import { TABLE } from '../kernels/layout.ts';
 import type { MapOptions } from '../maps/map-options.ts';
 import type { ReplicatedMap } from '../maps/replicated-map.ts';
-import { isBatchEvent, splitBatch } from '../protocol/base/events.ts';
-import type { GossipEvent } from '../protocol/base/types.ts';
+import { isBatchEvent, isFeatureEvent, splitBatch } from '../protocol/base/events.ts';
+import type { GossipEvent, ProtocolEvent } from '../protocol/base/types.ts';
+import type { FeatureEvent } from '../protocol/built-in.ts';
 import type { GossipEngine } from '../protocol/engine.ts';
 import type { Address } from '../util/address.ts';
 import { HearsayError } from '../util/errors.ts';
@@ -43,7 +44,7 @@ export interface Checker {
   /** Identifies the checker in its errors. */
   readonly name: string;
   /** A node emits an event. */
-  event?(node: SimNode, event: GossipEvent, nowMs: number): void;
+  event?(node: SimNode, event: ProtocolEvent, nowMs: number): void;
   /** A node sends a packet. */
   packet?(node: SimNode, bytes: Uint8Array, nowMs: number): void;
   /** At the end of each run() or until(). */
@@ -492,7 +493,8 @@ export class Simulation {
     else if (event.type !== 'revised') this.#record(node, event);
   }
 
-  #record(node: SimNode, event: GossipEvent): void {
+  #record(node: SimNode, reported: GossipEvent): void {
+    const event = isFeatureEvent(reported) ? asLayerEvent(reported) : reported;
     node.addEvent(event);
     const { nowMs } = this;
     for (const checker of this.#eventCheckers) checker.event(node, event, nowMs);
@@ -551,8 +553,12 @@ function isTrue(condition: () => boolean): boolean {
   );
 }
 
+function asLayerEvent({ type: kind, layer, from, payload, isBatch, ...fields }: FeatureEvent): ProtocolEvent {
+  return { type: 'layer', layer, from, payload, isBatch, feature: { kind, ...fields } } as ProtocolEvent;
+}
+
 /** Formats one line of the trace, such as `   12.345 n3       suspect  n7 1`. See docs/simulation.md. */
-function traceLine(time: string, name: string, event: GossipEvent): string {
+function traceLine(time: string, name: string, event: ProtocolEvent): string {
   const subject =
     'member' in event
       ? `${event.member.name} ${event.member.incarnation}`

@@ -38,8 +38,8 @@ const told = (events: readonly GossipEvent[]): string[] =>
   events.map((event) =>
     'member' in event
       ? `${event.type} ${event.member.name}`
-      : event.feature
-        ? `${event.feature.zone} ${event.feature.isLost ? 'lost' : 'back'}`
+      : event.type === 'zone'
+        ? `${event.zone} ${event.isLost ? 'lost' : 'back'}`
         : event.type,
   );
 
@@ -181,7 +181,7 @@ describe('merged events about members', () => {
   });
 
   it('merging keeps the latest state of each zone, and the order of the last change of each member', () => {
-    const zone = (name, isLost) => ({ type: 'layer', feature: { kind: 'zone', zone: name, isLost } });
+    const zone = (name, isLost) => ({ type: 'zone', zone: name, isLost });
     expect(
       merged(
         about('join', 'x'),

@@ -110,7 +110,7 @@ describe('state of a map on a stream in the name of a member', () => {
   const HERE = { ip: Uint8Array.of(10, 0, 0, 1), port: 50000 };
   const ELSEWHERE = { ip: Uint8Array.of(10, 9, 9, 9), port: 50000 };
   const states = (node: TestNode): string[] =>
-    node.events.flatMap((event) => (event.type === 'layer' ? [`${event.from}: ${textOf(event.payload)}`] : []));
+    node.events.flatMap((event) => (event.type === 'mapMessage' ? [`${event.from}: ${textOf(event.payload)}`] : []));
 
   it.each([
     ['without keys', undefined],

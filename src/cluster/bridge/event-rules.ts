@@ -33,7 +33,7 @@ const RELIABLE: EventRule = { lane: LANE.program, overflow: 'refuse' };
 /** The events that the runtime consumes. */
 type Consumed = 'done' | 'logged' | 'layerFault' | 'layerStopped' | 'unreached';
 
-const RULES: Readonly<Record<Exclude<RuntimeEvent['type'], Consumed> | FeatureEvent['kind'], EventRule>> = {
+const RULES: Readonly<Record<Exclude<RuntimeEvent['type'], Consumed>, EventRule>> = {
   changes: STATE,
   join: STATE,
   update: STATE,
@@ -67,14 +67,9 @@ const RULES: Readonly<Record<Exclude<RuntimeEvent['type'], Consumed> | FeatureEv
   release: { lane: LANE.program, overflow: 'keep' },
 };
 
-export function featureOf(event: RuntimeEvent | undefined): FeatureEvent | undefined {
-  return event?.type === 'layer' ? event.feature : undefined;
-}
-
 export function ruleOf(event: RuntimeEvent): EventRule {
-  const feature = featureOf(event);
-  const message = feature?.kind === 'topic' ? feature : event.type === 'message' ? event : undefined;
-  return message?.via === 'stream' ? RELIABLE : RULES[(feature?.kind ?? event.type) as keyof typeof RULES];
+  const isReliable = (event.type === 'topic' || event.type === 'message') && event.via === 'stream';
+  return isReliable ? RELIABLE : RULES[event.type as keyof typeof RULES];
 }
 
 /** The lane of a batch. All its events have the same. */
@@ -82,12 +77,12 @@ export function laneOf(batch: readonly RuntimeEvent[]): Lane {
   return batch[0] ? ruleOf(batch[0]).lane : LANE.state;
 }
 
-export function gapEvent(reason: Extract<FeatureEvent, { kind: 'gap' }>['reason'], from = ''): GossipEvent {
-  return { type: 'layer', layer: 'topics', from, payload: new Uint8Array(0), feature: { kind: 'gap', reason } };
+export function gapEvent(reason: Extract<FeatureEvent, { type: 'gap' }>['reason'], from = ''): GossipEvent {
+  return { type: 'gap', layer: 'topics', from, payload: new Uint8Array(0), reason };
 }
 
-export function fenceEvent(kind: 'hold' | 'release', from: string, lane: number): GossipEvent {
-  return { type: 'layer', layer: '', from, payload: new Uint8Array(0), feature: { kind, lane } };
+export function fenceEvent(type: 'hold' | 'release', from: string, lane: number): GossipEvent {
+  return { type, layer: '', from, payload: new Uint8Array(0), lane };
 }
 
 /** The member that has sent a message; '' for any other event. */

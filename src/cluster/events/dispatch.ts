@@ -1,13 +1,14 @@
 import type { EventEmitter } from 'node:events';
-import type { GossipEvent, MemberEventName, MemberInfo } from '../../protocol/base/types.ts';
-import type { MapEvent } from '../../protocol/built-in.ts';
+import { isFeatureEvent } from '../../protocol/base/events.ts';
+import type { GossipEvent, MemberEventName, MemberInfo, ProtocolEvent } from '../../protocol/base/types.ts';
+import type { FeatureEvent, MapEvent } from '../../protocol/built-in.ts';
 import { formatAddress } from '../../util/address.ts';
 import type { RequestEvent, RequestLayer } from '../features/calls/requests.ts';
 import type { Subscriptions } from '../features/topics/topics.ts';
 import { checkEventNames } from '../input/mistakes.ts';
 import { type Member, toMember } from '../members/member.ts';
 import { EventStreams } from './event-streams.ts';
-import { CLUSTER_EVENTS, type ClusterEventMap, type LayerEvent, messageOf, publishProbe } from './events.ts';
+import { CLUSTER_EVENTS, type ClusterEventMap, messageOf, publishProbe } from './events.ts';
 import { HeldEvents } from './held-events.ts';
 import { logConflict, logMember, logZone } from './log-lines.ts';
 import { type Logger, silentLogger } from './logger.ts';
@@ -54,10 +55,11 @@ export class Dispatch {
 
   deliver(event: GossipEvent | TopicBatch): void {
     if (event.type === 'topicBatch') event.deliverNext(this.#receivers.subscriptions());
+    else if (isFeatureEvent(event)) this.#deliverFeature(event);
     else this.#deliverEvent(event);
   }
 
-  #deliverEvent(event: GossipEvent): void {
+  #deliverEvent(event: ProtocolEvent): void {
     const cluster = this.#cluster;
     const { name } = cluster;
     switch (event.type) {
@@ -70,9 +72,12 @@ export class Dispatch {
       case 'reachability':
         this.isReachable = event.state !== 'unreachable';
         return;
-      case 'layer':
-        this.#deliverOfLayer(event);
+      case 'layer': {
+        const message = { layer: event.layer, from: event.from, data: event.payload };
+        this.streams.publish(name, { type: 'layer', message });
+        cluster.emit('layer', message);
         return;
+      }
       case 'revised':
         this.#receivers.revised(event.member);
         return;
@@ -112,15 +117,10 @@ export class Dispatch {
     this.#cluster.emit(type, member);
   }
 
-  #deliverOfLayer({ layer, from, payload, feature }: LayerEvent): void {
+  #deliverFeature(feature: FeatureEvent): void {
     const cluster = this.#cluster;
-    if (!feature) {
-      const message = { layer, from, data: payload };
-      this.streams.publish(cluster.name, { type: 'layer', message });
-      cluster.emit('layer', message);
-      return;
-    }
-    switch (feature.kind) {
+    const { layer, from, payload } = feature;
+    switch (feature.type) {
       case 'topic':
         this.#receivers.subscriptions().deliver(from, feature.via, payload);
         return;

@@ -47,7 +47,6 @@ export interface BroadcastProgress {
 }
 
 /** The engine's event for data that a layer has emitted to the program. */
-export type LayerEvent = Extract<GossipEvent, { readonly type: 'layer' }>;
 
 export function messageOf(event: Extract<GossipEvent, { readonly type: 'message' }>): Message {
   const { from, address, payload, via } = event;

@@ -1,7 +1,6 @@
 import { isBatchEvent, splitBatch } from '../../protocol/base/events.ts';
 import type { GossipEvent } from '../../protocol/base/types.ts';
 import { BATCH_ENTRY_BYTES, countEntries, endOfEntry } from '../../wire/batch.ts';
-import { featureOf } from '../bridge/event-rules.ts';
 import type { Subscriptions } from '../features/topics/topics.ts';
 
 /** A batch of broadcasts with topics. It is queued once for each message, so that a message needs no event of its own. */
@@ -29,7 +28,7 @@ export function perMessage(events: readonly GossipEvent[]): readonly (GossipEven
   const all: (GossipEvent | TopicBatch)[] = [];
   for (const event of events) {
     if (!isBatchEvent(event)) all.push(event);
-    else if (featureOf(event)?.kind !== 'topic') all.push(...splitBatch(event));
+    else if (event.type !== 'topic') all.push(...splitBatch(event));
     else
       all.push(...new Array<TopicBatch>(countEntries(event.payload)).fill(new TopicBatch(event.from, event.payload)));
   }

@@ -1,6 +1,5 @@
 import type { GossipEvent, MemberInfo } from '../../protocol/base/types.ts';
 import { BoundedMap } from '../../util/bounded-map.ts';
-import { featureOf } from '../bridge/event-rules.ts';
 
 /** Broadcasts are repaired for this long, ms. Two processes that find each other sooner have missed nothing. */
 const REPAIRED_MS = 5000;
@@ -24,8 +23,8 @@ export class Absences {
       this.#dead.set(event.member.name, event.member.startedMs);
       return 'failure';
     }
-    const kind = featureOf(event)?.kind;
-    const wasApart = event.type === 'join' ? this.#wasApart(event.member) : kind === 'zone' || kind === 'rejoined';
+    const wasApart =
+      event.type === 'join' ? this.#wasApart(event.member) : event.type === 'zone' || event.type === 'rejoined';
     return wasApart ? 'partition' : undefined;
   }
 

@@ -4,7 +4,7 @@ import { assert } from '../../util/assert.ts';
 import { Fifo } from '../../util/fifo.ts';
 import { countEntries } from '../../wire/batch.ts';
 import { eventsOfRun, RUN_CHANGES, type RuntimeEvent } from '../bridge/change-log.ts';
-import { featureOf, fenceEvent, gapEvent, LANE, ruleOf, senderOf } from '../bridge/event-rules.ts';
+import { fenceEvent, gapEvent, LANE, ruleOf, senderOf } from '../bridge/event-rules.ts';
 import { MergedEvents } from './merge-events.ts';
 
 /** Maximum number of events, and of payload bytes, in one batch. A single event may be larger. */
@@ -107,7 +107,7 @@ export class EventOutbox implements ProgramQueue {
   push(events: readonly RuntimeEvent[]): void {
     const { waiting } = this.#program;
     for (const event of events) {
-      if (featureOf(event)?.kind === 'hold') this.#addFence(event);
+      if (event.type === 'hold') this.#addFence(event);
       else this.#add(event);
       if (waiting.size > 0 && waiting.at(waiting.size - 1) === event) this.#lastMessages.set(senderOf(event), event);
     }
@@ -142,7 +142,7 @@ export class EventOutbox implements ProgramQueue {
       enqueue(lane, event);
     else {
       this.dropped += isBatchEvent(event) ? countEntries(event.payload) : 1;
-      if (featureOf(event)?.kind === 'topic') this.#add(gapEvent('overflow'));
+      if (event.type === 'topic') this.#add(gapEvent('overflow'));
     }
   }
 
@@ -211,7 +211,7 @@ export class EventOutbox implements ProgramQueue {
 }
 
 const sizeOf = (event: RuntimeEvent): number => (event.type === 'changes' ? event.count : 1);
-const isGap = (event: RuntimeEvent | undefined): boolean => featureOf(event)?.kind === 'gap';
+const isGap = (event: RuntimeEvent | undefined): boolean => event?.type === 'gap';
 const bytesOf = (event: RuntimeEvent): number => (event.type === 'changes' ? 0 : payloadBytes(event));
 
 function enqueue(lane: LaneQueue, event: RuntimeEvent): void {

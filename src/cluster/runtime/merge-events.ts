@@ -1,6 +1,5 @@
 import { isMemberEvent } from '../../protocol/base/events.ts';
 import type { GossipEvent, MemberEvent, MemberEventName, MemberInfo } from '../../protocol/base/types.ts';
-import { featureOf } from '../bridge/event-rules.ts';
 
 /** The waiting events about one member, reduced to those that the program still needs. */
 interface Timeline {
@@ -52,8 +51,7 @@ export class MergedEvents {
    */
   add(event: GossipEvent): number {
     if (!isMemberEvent(event)) {
-      const feature = featureOf(event);
-      const subject = feature?.kind === 'zone' ? `zone ${feature.zone}` : (feature?.kind ?? event.type);
+      const subject = event.type === 'zone' ? `zone ${event.zone}` : event.type;
       const isKnown = this.#entries.delete(subject);
       this.#entries.set(subject, event);
       return isKnown ? 0 : 1;

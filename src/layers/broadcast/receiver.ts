@@ -101,7 +101,7 @@ export class BroadcastReceiver {
   reportProgress(nowMs: number, origin: string, done: number, size: number): void {
     if (this.#delivery.hasTopics || (done < size && nowMs - this.#progressMs < PROGRESS_MS)) return;
     this.#progressMs = nowMs;
-    this.#port.report({ kind: 'progress', done, size }, this.#port.find(origin)?.name);
+    this.#port.report({ type: 'progress', done, size }, this.#port.find(origin)?.name);
   }
 
   #addPart(nowMs: number, message: TreeMessage): void {
@@ -172,7 +172,7 @@ export class BroadcastReceiver {
       }
       forwarder.number = ++this.#requestCount;
       this.#requests.set(forwarder.number, forwarder);
-      const question = { kind: 'question', id: forwarder.number, hasTopic: this.#delivery.hasTopics } as const;
+      const question = { type: 'question', id: forwarder.number, hasTopic: this.#delivery.hasTopics } as const;
       this.#port.report(question, this.#port.find(origin)?.name, request.text.slice());
     }
   }

@@ -208,7 +208,7 @@ class Leaves implements Layer {
     if (this.#requests.size >= REQUESTS_MAX) this.#port.refuse();
     const number = ++this.#lastRequestId;
     this.#requests.set(number, { leaf, requestId });
-    this.#port.report({ kind: 'leafRequest', id: number }, leaf.name, text.slice());
+    this.#port.report({ type: 'leafRequest', id: number }, leaf.name, text.slice());
   }
 
   /** Returns the leaf that sent this request, or undefined when the request is no longer known. */

@@ -1,4 +1,4 @@
-import { type BuiltInKind, type BuiltInPort, type FeatureEvent, QUEUE_FULL } from '../../protocol/built-in.ts';
+import { type BuiltInKind, type BuiltInPort, type FeatureReport, QUEUE_FULL } from '../../protocol/built-in.ts';
 import type { Layer, MemberRef } from '../../protocol/layer.ts';
 import { type AnyCommand, type Command, refuseCommand } from '../command.ts';
 import { isFrame } from '../topics/frame.ts';
@@ -194,7 +194,7 @@ class Messages implements Layer {
   }
 
   #deliverTopic(from: string, frame: Uint8Array, isReliable: boolean): void {
-    if (isFrame(frame)) this.#port.report({ kind: 'topic', via: isReliable ? 'stream' : 'packet' }, from, frame);
+    if (isFrame(frame)) this.#port.report({ type: 'topic', via: isReliable ? 'stream' : 'packet' }, from, frame);
     else this.#port.refuse();
   }
 
@@ -263,10 +263,10 @@ class Messages implements Layer {
   }
 }
 
-function featureOf(id: number, requestKind: number): FeatureEvent {
-  if (requestKind === REQUEST_KIND.declaredDead) return { kind: 'rejoined' };
+function featureOf(id: number, requestKind: number): FeatureReport {
+  if (requestKind === REQUEST_KIND.declaredDead) return { type: 'rejoined' };
   const hasTopic = requestKind === REQUEST_KIND.topic;
   return hasTopic || requestKind === REQUEST_KIND.program
-    ? { kind: 'question', id, hasTopic }
-    : { kind: 'request', id, requestKind };
+    ? { type: 'question', id, hasTopic }
+    : { type: 'request', id, requestKind };
 }

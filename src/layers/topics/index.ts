@@ -14,7 +14,7 @@ import { LossNotices } from './loss-notices.ts';
  */
 const DIGEST_BYTES = 100;
 
-const BROADCAST = { kind: 'topic', via: 'broadcast' } as const;
+const BROADCAST = { type: 'topic', via: 'broadcast' } as const;
 
 /**
  * The layer that carries broadcasts with a topic, and requests with a topic to all members (docs/internals/wire.md
@@ -82,7 +82,7 @@ export class Topics implements BuiltInLayer, TreeDelivery {
   }
 
   resumed(): void {
-    if (this.#port.host.queue) this.#port.report({ kind: 'gap', reason: 'pause' });
+    if (this.#port.host.queue) this.#port.report({ type: 'gap', reason: 'pause' });
   }
 
   deliver(_: string, origin: string, data: Uint8Array, isBatch: boolean): boolean {
@@ -94,7 +94,7 @@ export class Topics implements BuiltInLayer, TreeDelivery {
   }
 
   missed(origin: string): void {
-    this.#port.report({ kind: 'gap', reason: 'loss' }, origin);
+    this.#port.report({ type: 'gap', reason: 'loss' }, origin);
   }
 
   gaveUp(nowMs: number, member: MemberRef): void {

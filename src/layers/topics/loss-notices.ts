@@ -47,7 +47,7 @@ export class LossNotices {
     if (body.length !== 2 || from.name === '') return false;
     const [kind, serial = 0] = body;
     if (kind === NOTICE) {
-      this.#port.report({ kind: 'gap', reason: 'loss' });
+      this.#port.report({ type: 'gap', reason: 'loss' });
       this.#port.send(from, Uint8Array.of(ACK, serial));
     } else if (kind === ACK && this.#owed.get(from.name)?.serial === serial) this.#owed.delete(from.name);
     return kind === NOTICE || kind === ACK;

@@ -256,7 +256,7 @@ class ZoneWatch implements Layer {
     this.#port.gossip(encodeZoneState({ linkEpoch, zone }));
     if (isLost) this.#zones.lost.add(zone);
     else this.#zones.lost.delete(zone);
-    if (isLost !== wasLost) this.#port.report({ kind: 'zone', zone, isLost });
+    if (isLost !== wasLost) this.#port.report({ type: 'zone', zone, isLost });
   }
 
   #exchangeIfDue(nowMs: number, zone: string, rank: number): void {

@@ -1,7 +1,7 @@
 import type { Address } from '../../util/address.ts';
 import type { Status } from '../../wire/constants.ts';
 import type { PackJob } from '../../wire/stream-job.ts';
-import type { FeatureEvent } from '../built-in.ts';
+import type { FeatureEvent, FeatureReport } from '../built-in.ts';
 
 /** A member at one moment. A plain value: later changes do not appear in it. */
 export interface MemberInfo {
@@ -49,7 +49,12 @@ export interface MemberInfo {
  */
 export type ReachabilityState = 'reachable' | 'tcpOnly' | 'unreachable';
 
-export type GossipEvent =
+type ByKind<T> = T extends { readonly type: infer Kind } ? Omit<T, 'type'> & { readonly kind: Kind } : never;
+
+export type GossipEvent = ProtocolEvent | FeatureEvent;
+
+/** The events that a simulation shows to programs. It presents a FeatureEvent as an event of its layer. */
+export type ProtocolEvent =
   | MemberEvent
   /** A placeholder for `count` member events of one type. Read them as the next entries of `config.memberLog`. */
   | { readonly type: 'logged'; readonly count: number }
@@ -75,8 +80,8 @@ export type GossipEvent =
       readonly layer: string;
       readonly from: string;
       readonly payload: Uint8Array;
-      /** @internal Set by hearsay's own layers. */
-      readonly feature?: FeatureEvent | undefined;
+      /** @internal Only in a simulation, whose checkers get a FeatureEvent in this form. */
+      readonly feature?: ByKind<FeatureReport> | undefined;
       /** @internal True when the payload is a batch of several messages (see splitBatch()). */
       readonly isBatch?: boolean;
     }

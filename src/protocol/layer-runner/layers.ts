@@ -509,7 +509,7 @@ export class Layers {
     return {
       host: this.#context.host,
       report: (feature, from = '', payload = NO_BYTES, isBatch = false) =>
-        emit({ type: 'layer', layer: running.kind.name, from, payload, feature, isBatch }),
+        emit({ layer: running.kind.name, from, payload, isBatch, ...feature }),
       ping: (member, done) =>
         this.#carrier.ping(refs.slotOf(member), (nowMs, payload = NO_BYTES) =>
           this.#call(nowMs, running, () => done(partOf(payload, running.kind.id))),

@@ -1,4 +1,4 @@
-import type { GossipEvent } from '../../protocol/base/types.ts';
+import type { ProtocolEvent } from '../../protocol/base/types.ts';
 import { bytesOf, textOf } from '../../util/bytes.ts';
 import type { SimNode } from '../node/sim-node.ts';
 import type { Checker, Simulation } from '../simulation.ts';
@@ -16,7 +16,7 @@ export class BroadcastChecker implements Checker {
   #from: SimNode | undefined;
   readonly #outcomes = new Map<number, unknown>();
 
-  event(node: SimNode, event: GossipEvent): void {
+  event(node: SimNode, event: ProtocolEvent): void {
     if (event.type === 'done' && node === this.#from) this.#outcomes.set(event.request, event.value);
     if (event.type !== 'message' || event.via !== 'broadcast') return;
     const text = textOf(event.payload);

@@ -1,5 +1,5 @@
 import { transmitLimit } from '../../protocol/base/math.ts';
-import type { GossipEvent } from '../../protocol/base/types.ts';
+import type { ProtocolEvent } from '../../protocol/base/types.ts';
 import type { SimNode } from '../node/sim-node.ts';
 import type { Checker, Simulation } from '../simulation.ts';
 import { RejoinPings } from './rejoin-pings.ts';
@@ -27,7 +27,7 @@ export class CalmChecker implements Checker {
     this.#since = { nowMs, packets: packetsSent, nodes, rejoinPings: new RejoinPings(simulation) };
   }
 
-  event(node: SimNode, event: GossipEvent, nowMs: number): void {
+  event(node: SimNode, event: ProtocolEvent, nowMs: number): void {
     if (this.#since === undefined || !('member' in event) || event.type === 'probe') return;
     // Ignore events about a member that is not a simulated node, and so was spoofed by a forged message. Some nodes
     // may list such a member as dead and others as left, and their next exchange then causes an event.

@@ -1,4 +1,4 @@
-import type { GossipEvent } from '../../protocol/base/types.ts';
+import type { ProtocolEvent } from '../../protocol/base/types.ts';
 import type { SimNode } from '../node/sim-node.ts';
 import type { Checker, Simulation } from '../simulation.ts';
 
@@ -26,7 +26,7 @@ export class DeclarationChecker implements Checker {
     this.#deathsMax = deathsMax;
   }
 
-  event(node: SimNode, event: GossipEvent, nowMs: number): void {
+  event(node: SimNode, event: ProtocolEvent, nowMs: number): void {
     if (event.type !== 'dead') return;
     const { name, crashed, startedMs } = event.member;
     const subject = this.#simulation.node(name);

@@ -1,4 +1,4 @@
-import type { GossipEvent } from '../../protocol/base/types.ts';
+import type { ProtocolEvent } from '../../protocol/base/types.ts';
 import type { SimNode } from '../node/sim-node.ts';
 import type { Checker, Simulation } from '../simulation.ts';
 
@@ -21,7 +21,7 @@ export class FalsePositiveChecker implements Checker {
     this.#max = max;
   }
 
-  event(node: SimNode, event: GossipEvent, nowMs: number): void {
+  event(node: SimNode, event: ProtocolEvent, nowMs: number): void {
     if (event.type !== 'dead' || !this.#isUp(event.member.name)) return;
     this.count++;
     this.members.add(event.member.name);

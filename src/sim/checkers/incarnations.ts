@@ -1,4 +1,4 @@
-import type { GossipEvent } from '../../protocol/base/types.ts';
+import type { ProtocolEvent } from '../../protocol/base/types.ts';
 import { STATUS } from '../../wire/constants.ts';
 import type { SimNode } from '../node/sim-node.ts';
 import type { Checker, Simulation } from '../simulation.ts';
@@ -20,7 +20,7 @@ export class IncarnationChecker implements Checker {
     this.#nodeOf = find;
   }
 
-  event(node: SimNode, event: GossipEvent, nowMs: number): void {
+  event(node: SimNode, event: ProtocolEvent, nowMs: number): void {
     if (!('member' in event) || event.type === 'probe' || event.type === 'conflict') return;
     const { name, incarnation, status } = event.member;
     const subject = this.#nodeOf(name);

@@ -1,4 +1,4 @@
-import type { GossipEvent } from '../../protocol/base/types.ts';
+import type { ProtocolEvent } from '../../protocol/base/types.ts';
 import type { SimNode } from '../node/sim-node.ts';
 import type { Checker } from '../simulation.ts';
 
@@ -11,7 +11,7 @@ export class MajorityChecker implements Checker {
   /** The members that were cut off, paused or stopped at some time. Add each one before its fault begins. */
   readonly faulty = new Set<string>();
 
-  event(node: SimNode, event: GossipEvent, nowMs: number): void {
+  event(node: SimNode, event: ProtocolEvent, nowMs: number): void {
     if (event.type !== 'dead' || this.faulty.has(node.name) || this.faulty.has(event.member.name)) return;
     throw new Error(
       `${this.name}: at ${nowMs} ms ${node.name} declared ${event.member.name} dead, and no fault had touched either`,

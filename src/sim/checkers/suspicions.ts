@@ -1,5 +1,5 @@
 import type { EngineStats } from '../../protocol/base/stats.ts';
-import type { GossipEvent } from '../../protocol/base/types.ts';
+import type { ProtocolEvent } from '../../protocol/base/types.ts';
 import type { SimNode } from '../node/sim-node.ts';
 import type { Checker, Simulation } from '../simulation.ts';
 import { RejoinPings } from './rejoin-pings.ts';
@@ -36,7 +36,7 @@ export class SuspicionChecker implements Checker {
     this.#before = { ...count(simulation), rejoinPings: new RejoinPings(simulation) };
   }
 
-  event(node: SimNode, event: GossipEvent, nowMs: number): void {
+  event(node: SimNode, event: ProtocolEvent, nowMs: number): void {
     if (this.#before === undefined || event.type !== 'dead') return;
     throw new Error(`${this.name}: at ${nowMs} ms ${node.name} declared ${event.member.name} dead, whose process runs`);
   }

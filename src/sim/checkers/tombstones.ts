@@ -1,4 +1,4 @@
-import type { GossipEvent } from '../../protocol/base/types.ts';
+import type { ProtocolEvent } from '../../protocol/base/types.ts';
 import type { SimNode } from '../node/sim-node.ts';
 import type { Checker } from '../simulation.ts';
 
@@ -16,7 +16,7 @@ export class TombstoneChecker implements Checker {
     this.#buried = new Set(names);
   }
 
-  event(node: SimNode, event: GossipEvent, nowMs: number): void {
+  event(node: SimNode, event: ProtocolEvent, nowMs: number): void {
     if (event.type !== 'join' && event.type !== 'alive') return;
     const { name } = event.member;
     if (this.#buried.has(name)) {

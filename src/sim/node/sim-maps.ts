@@ -1,7 +1,7 @@
 import { warn } from '../../cluster/events/logger.ts';
 import { type MapEngine, MapPort } from '../../cluster/features/maps/map-port.ts';
 import { runMapCommands } from '../../cluster/runtime/map-commands.ts';
-import { isMemberEvent } from '../../protocol/base/events.ts';
+import { isFeatureEvent, isMemberEvent } from '../../protocol/base/events.ts';
 import type { GossipEvent } from '../../protocol/base/types.ts';
 import type { MapEvent } from '../../protocol/built-in.ts';
 import type { Clock } from '../../util/clock.ts';
@@ -31,8 +31,8 @@ export class SimMaps extends MapPort {
   onEvent(event: GossipEvent): void {
     if (this.hasCluster) return;
     // Pass a message to the maps only in a later step, because the engine is still in the middle of reporting events.
-    if (event.type === 'layer' && event.layer === 'maps')
-      this.#clock.soon(() => this.receive(event.feature as MapEvent, event.from, event.payload));
+    if (isFeatureEvent(event) && event.layer === 'maps')
+      this.#clock.soon(() => this.receive(event as MapEvent, event.from, event.payload));
     else if (isMemberEvent(event)) this.driver.onMemberChange(event.member);
   }
 }

@@ -9,7 +9,7 @@ import type { MapDriver } from '../../driver/map-driver.ts';
 import type { NodeDriver } from '../../driver/node-driver.ts';
 import type { Rejoiner } from '../../driver/rejoiner.ts';
 import type { EngineKernels } from '../../kernels/contract.ts';
-import type { GossipEvent, MemberInfo } from '../../protocol/base/types.ts';
+import type { GossipEvent, MemberInfo, ProtocolEvent } from '../../protocol/base/types.ts';
 import type { GossipEngine } from '../../protocol/engine.ts';
 import type { Address } from '../../util/address.ts';
 import { textOf } from '../../util/bytes.ts';
@@ -91,7 +91,7 @@ export class SimNode {
   /** @internal The random generator for the node's attempts to rejoin. */
   readonly luck: Prng;
   /** Events of the engine in the current process. */
-  events: GossipEvent[] = [];
+  events: ProtocolEvent[] = [];
   readonly #rate: number;
   readonly #history: number;
   readonly #make: () => Body;
@@ -186,7 +186,7 @@ export class SimNode {
   }
 
   /** @internal Adds to `events`. */
-  addEvent(event: GossipEvent): void {
+  addEvent(event: ProtocolEvent): void {
     if (this.#history === 0 || event.type === 'layer') return;
     if (this.events.length >= this.#history) this.events.splice(0, (this.#history + 1) >> 1);
     this.events.push(event);

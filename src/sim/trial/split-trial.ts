@@ -1,4 +1,4 @@
-import type { GossipEvent } from '../../protocol/base/types.ts';
+import type { ProtocolEvent } from '../../protocol/base/types.ts';
 import { JournalEntry, journalEnd } from '../../protocol/table/journal.ts';
 import { asIs, defined, type Overrides, readOptions } from '../../util/options.ts';
 import { Prng } from '../../util/prng.ts';
@@ -77,7 +77,7 @@ class SplitTrial implements Checker {
     simulation.check(this);
   }
 
-  event({ name, kernels }: SimNode, event: GossipEvent, nowMs: number): void {
+  event({ name, kernels }: SimNode, event: ProtocolEvent, nowMs: number): void {
     if (event.type !== 'dead' || !this.#simulation.node(event.member.name).isUp) return;
     const side = this.#smallSide.has(name);
     if (side === this.#smallSide.has(event.member.name))

@@ -144,12 +144,10 @@ export class MemberCalls {
   }
 }
 
-const TOPIC_MESSAGE = { kind: 'topic', via: 'stream' } as const;
-
 /** The first byte of `body` is 1 if the message has a topic. */
 function eventOf(from: string, address: Address, body: Uint8Array): GossipEvent {
   const payload = body.subarray(1);
-  if (body[0] === 1) return { type: 'layer', layer: 'topics', from, payload, feature: TOPIC_MESSAGE };
+  if (body[0] === 1) return { type: 'topic', layer: 'topics', from, payload, via: 'stream' };
   return { type: 'message', from, address, payload, via: 'stream' };
 }
 

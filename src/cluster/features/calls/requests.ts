@@ -67,7 +67,7 @@ export interface Answers {
 /** The layers that carry requests. `topics` carries the requests that go to all members and have a topic. */
 export type RequestLayer = 'messages' | 'broadcast' | 'topics';
 
-export type RequestEvent = Extract<FeatureEvent, { readonly kind: 'question' | 'request' }>;
+export type RequestEvent = Extract<FeatureEvent, { readonly type: 'question' | 'request' }>;
 
 /** Requests and answers between programs, on the application's thread. */
 export class Requests {
@@ -176,7 +176,7 @@ export class Requests {
 
   async receive(layer: RequestLayer, from: string, request: RequestEvent, body: Uint8Array): Promise<void> {
     const { id } = request;
-    const { outcome, data } = await (request.kind === 'question'
+    const { outcome, data } = await (request.type === 'question'
       ? this.#answer(from, body, request.hasTopic)
       : this.#reply(from, request.requestKind, body));
     // The call rejects if this node is stopping. Ignore that, because the answer no longer matters then.

@@ -43,9 +43,9 @@ export class MapPort {
   }
 
   receive(event: MapEvent, from: string, payload: Uint8Array): void {
-    if (event.kind === 'mapMessage') this.driver.receive(from, payload);
-    else if (event.kind === 'mapDiffers') this.driver.repair(from, event.id);
-    else if (event.kind === 'mapsUnsupported') this.driver.noteNoLayer(from);
+    if (event.type === 'mapMessage') this.driver.receive(from, payload);
+    else if (event.type === 'mapDiffers') this.driver.repair(from, event.id);
+    else if (event.type === 'mapsUnsupported') this.driver.noteNoLayer(from);
     else {
       const done = this.#awaited.get(event.id);
       this.#awaited.delete(event.id);
