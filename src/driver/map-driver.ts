@@ -92,7 +92,7 @@ export class MapDriver {
   }
 
   /** @internal See Replicator.repair(). */
-  repair(peer: string, mapId: number): void {
+  repair(peer: string | undefined, mapId: number): void {
     this.#wake();
     this.#replicator.repair(this.#now(), peer, mapId);
   }

@@ -262,18 +262,18 @@ export class Replicator {
       written: () => map.changes.deliver(),
       conflicted: (conflict) => map.conflicted(conflict),
       full: (limit) => valueRefused?.(name, `a value of another member, which exceeds its limit ${limit}`),
-      taken: (entry, isLocal) => {
-        if (!isLocal) replica.noteRecord(replica.spreader.arrival?.nowMs ?? now(), entry);
+      stored: (slot, entry, origin) => {
+        const isLocal = origin === 'written';
+        const arrival = typeof origin === 'object' ? origin : undefined;
+        replica.spreader.add(slot, isLocal, arrival);
+        wake();
+        if (!isLocal) replica.noteRecord(arrival?.nowMs ?? now(), entry, arrival);
         if (!isLocal && entry.sequence === 1) this.#noteWriter(entry.writer);
         map.observer?.(entry, isLocal);
       },
       clockRefused: (writer, aheadMs) => {
         // Do not warn about the internal directory map, because the warning should name a map that the program knows.
         if (this.#clock.doubt(now()) && name !== DIRECTORY) clockRefused?.(name, writer, aheadMs);
-      },
-      fresh: (slot, isLocal) => {
-        replica.spreader.add(slot, isLocal);
-        wake();
       },
     });
     if (this.#clock.isConfirmed) store.restamper.settle(true);
@@ -431,9 +431,13 @@ export class Replicator {
     this.#options.cannotShare?.(name);
   }
 
-  /** @internal Called when a ring neighbour has another checksum for the map with this id. */
-  repair(nowMs: number, peer: string, id: number): void {
-    for (const open of this.#byId.get(id) ?? []) this.#touch(open).replica.repair(nowMs, peer);
+  /** @internal Called when our ring successor has another checksum for the map with this id, or none (undefined). */
+  repair(nowMs: number, peer: string | undefined, id: number): void {
+    for (const open of this.#byId.get(id) ?? []) {
+      const { replica } = this.#touch(open);
+      if (peer === undefined) replica.repairPastSuccessor(nowMs);
+      else replica.repair(nowMs, peer);
+    }
   }
 
   #receiveForMap(nowMs: number, from: string, message: Uint8Array): void {

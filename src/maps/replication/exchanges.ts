@@ -9,6 +9,7 @@ import {
   WINDOW_MAX,
 } from '../reconcile/port.ts';
 import { STRATEGIES } from '../reconcile/strategies.ts';
+import type { MapStore } from '../store/map-store.ts';
 import { packMessage, unpackMessage } from './packing.ts';
 import { Retransmission } from './retransmission.ts';
 
@@ -90,7 +91,7 @@ interface Exchange {
 }
 
 export interface ExchangeOptions {
-  readonly store: ReconcileStore;
+  readonly store: Pick<MapStore, keyof ReconcileStore>;
   /** Maximum size in bytes of a message that is sent as a packet. */
   readonly packetBytes: number;
   /**
@@ -117,7 +118,6 @@ export class Exchanges {
   /** True once this replica is being handed over. The members that open an exchange are told so. */
   isLeaving = false;
   readonly #options: ExchangeOptions;
-  readonly #store: ReconcileStore;
   readonly #exchanges = new Map<string, Exchange>();
   readonly #tickets = new Map<number, Exchange>();
   readonly #ready: Exchange[] = [];
@@ -128,7 +128,6 @@ export class Exchanges {
 
   constructor(options: ExchangeOptions) {
     this.#options = options;
-    this.#store = watched(options.store, options.sending);
   }
 
   get isIdle(): boolean {
@@ -145,9 +144,8 @@ export class Exchanges {
     return [...this.#exchanges.values()].some((exchange) => exchange.peer === peer);
   }
 
-  /** The peer of the exchange that the next call of work() will advance. */
-  get nextPeer(): string | undefined {
-    return this.#ready[0]?.peer;
+  get hasWork(): boolean {
+    return this.#ready.length > 0;
   }
 
   /** When tick() is due for a retransmission. */
@@ -167,7 +165,7 @@ export class Exchanges {
 
   /** Opens an exchange. */
   begin(nowMs: number, peer: string, strategy: Strategy, mode: ExchangeMode, salt: number, report?: Reported): void {
-    const store = mode === 'push' ? deaf(this.#store) : this.#store;
+    const store = viewFor(peer, this.#options, mode === 'push');
     const exchange = this.#open(nowMs, peer, salt, true, strategy, strategy.converse(store, { salt }), report);
     this.#reply(nowMs, exchange, exchange.conversation.begin(nowMs), mode === 'pull');
   }
@@ -271,7 +269,7 @@ export class Exchanges {
       this.#options.send(peer, head(id, FLAG.busy).toBytes(), false, 0, false);
       return undefined;
     }
-    const store = flags & FLAG.isOneWay ? deaf(this.#store) : this.#store;
+    const store = viewFor(peer, this.#options, (flags & FLAG.isOneWay) !== 0);
     return this.#open(nowMs, peer, id, false, strategy, strategy.converse(store, { salt: id }), undefined);
   }
 
@@ -426,31 +424,26 @@ export class Exchanges {
 }
 
 /**
- * Wraps a store so that each record that is read is reported to `sending`. An exchange reads records only to send them.
+ * The store as an exchange with `peer` sees it. An exchange reads records only to send them. A deaf store sends its
+ * records, but accepts none.
  */
-function watched(store: ReconcileStore, sending: ExchangeOptions['sending']): ReconcileStore {
+function viewFor(peer: string, { store, sending }: ExchangeOptions, isDeaf: boolean): ReconcileStore {
   const { hash, index, log, recent } = store;
   return {
-    ...(hash && { hash }),
+    hash,
     index,
     log,
-    ...(recent && { recent }),
+    recent,
     read: (slot) => {
       const entry = store.read(slot);
       sending?.(slot, entry.value.length);
       return entry;
     },
-    apply: (nowMs, entries, covers) => store.apply(nowMs, entries, covers),
-    discard: (nowMs, write) => store.discard(nowMs, write),
-  };
-}
-
-/** Wraps a store so that it sends its records but accepts none. */
-function deaf(store: ReconcileStore): ReconcileStore {
-  return {
-    ...store,
-    apply: (_nowMs, entries) => ({ applied: 0, stale: entries.length, refused: 0, obsolete: [] }),
-    discard: () => undefined,
+    apply: (nowMs, entries, covers) =>
+      isDeaf
+        ? { applied: 0, stale: entries.length, refused: 0, obsolete: [] }
+        : store.apply(nowMs, entries, covers, { nowMs, peer, by: 'exchange' }),
+    discard: (nowMs, write) => (isDeaf ? undefined : store.discard(nowMs, write)),
   };
 }
 

@@ -40,8 +40,7 @@ export class OwnerExpiry {
   readonly #absent = new Map<string, Absence>();
   /** Absent owners whose time of departure is not exact, and whose records have not expired yet. */
   readonly #unsure = new Set<string>();
-  /** Set it when an owner may have appeared, or may have lost the map, without a call of review(). */
-  needsReview = false;
+  #needsReview = false;
 
   constructor(store: MapStore, ttlMs: number, port: OwnerExpiryPort) {
     this.#store = store;
@@ -53,7 +52,12 @@ export class OwnerExpiry {
   notePeer(nowMs: number, name: string, wasLive: boolean): void {
     const lacksMap = !this.#port.hasMap(name);
     if (this.#absent.has(name) || (lacksMap && this.#store.isOwner(name))) this.review(nowMs, name, wasLive);
-    else this.needsReview ||= lacksMap;
+    else this.#needsReview ||= lacksMap;
+  }
+
+  /** Call this when an owner may have appeared, or may have lost the map, without a call of review(). */
+  reviewLater(): void {
+    this.#needsReview = true;
   }
 
   /**
@@ -61,8 +65,8 @@ export class OwnerExpiry {
    * an owner through its WriterVersion alone, without any record.
    */
   reviewAll(nowMs: number): void {
-    if (!this.needsReview) return;
-    this.needsReview = false;
+    if (!this.#needsReview) return;
+    this.#needsReview = false;
     for (const owner of this.#store.owners()) this.review(nowMs, owner);
   }
 
@@ -86,7 +90,7 @@ export class OwnerExpiry {
 
   tick(nowMs: number): void {
     if (nowMs < this.dueMs) return;
-    this.needsReview = true;
+    this.#needsReview = true;
     this.dueMs = Number.POSITIVE_INFINITY;
     for (const [owner, absence] of this.#absent) {
       if (!absence.isExpired && nowMs >= absence.sinceMs + this.#ttlMs) {

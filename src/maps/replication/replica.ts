@@ -4,11 +4,13 @@ import { choosePartner } from '../reconcile/partners.ts';
 import type { StateEntry, Strategy } from '../reconcile/port.ts';
 import { CHECKSUM_FIRST, RANGE } from '../reconcile/strategies.ts';
 import type { MapStore } from '../store/map-store.ts';
-import { copyEntry, KEY_SPACE, nodeOf } from '../store/record.ts';
+import { copyEntry, isOwnerWriter, KEY_SPACE, nodeOf } from '../store/record.ts';
+import type { Arrival } from '../store/store-types.ts';
 import { BODY, RECORDS } from './body.ts';
 import type { ClusterClock } from './cluster-clock.ts';
 import type { ComparisonsPort } from './comparisons.ts';
 import { DeletionHistory } from './deletion-history.ts';
+import { ExchangeSchedule } from './exchange-schedule.ts';
 import { type ExchangeMode, type ExchangeReport, Exchanges, type Reported } from './exchanges.ts';
 import { HANDOVER_MS_MAX, Handover, type HandoverRequest } from './handover.ts';
 import { InitialSync, type Synced } from './initial-sync.ts';
@@ -17,15 +19,12 @@ import { OwnerExpiry } from './owner-expiry.ts';
 import { isReachable, type Peer } from './peers.ts';
 import { type Announced, isFirst, ReplicaPeers } from './replica-peers.ts';
 import { newReplicaStats } from './replica-stats.ts';
-import { Routine } from './routine.ts';
 import { readRumors, writeEntries } from './rumors.ts';
-import { type Arrival, Spreader, type SpreaderOptions } from './spreader.ts';
+import { Spreader, type SpreaderOptions } from './spreader.ts';
 import { TombstoneCollector } from './tombstone-collector.ts';
 
 /** The approximate maximum of bytes that we send in answer to other members' requests, per gossip interval. */
 const GIVEN_BYTES_MAX = 8 << 20;
-/** The delay until the next exchange after one that found differences, ms. It is short, because there may be more. */
-const SOON_MS = 1000;
 /** Maximum number of messages that wait while a snapshot is read. */
 const HELD_MAX = 256;
 
@@ -53,7 +52,7 @@ export interface ReplicaNode {
   readonly peers: ReadonlyMap<string, Peer>;
   /** What the members have announced about this map. */
   readonly announced: Announced;
-  /** By how much a map that does not change may stretch its intervals (see Routine). */
+  /** By how much a map that does not change may stretch its intervals (see ExchangeSchedule). */
   slowdownMax(): number;
   /** Runs an exchange that nobody waits for, now or when it is its turn (see ExchangeGate). */
   admit(peer: string, start: (nowMs: number, done: () => void) => void): void;
@@ -99,11 +98,6 @@ export class Replica {
   #handover: Handover | undefined;
   readonly #clock: ClusterClock;
   readonly #replicaPeers: ReplicaPeers;
-  /**
-   * The peer count against which notePeers() detects a doubling. It is reset to the current count after each doubling,
-   * and when the count drops below it.
-   */
-  #peerCountBefore = 0;
   readonly #large: LargeRecords;
   /** When the wall clock's next second begins after the last tick(). Values expire by the second. */
   #sweepMs: number;
@@ -113,20 +107,12 @@ export class Replica {
   #next: string | undefined;
   /** Our checksum when the ring last said that our successor cannot compare it. */
   #uncompared: number | undefined;
-  /** When an exchange is due that does not wait for the routine. */
-  #exchangeAtMs: number;
-  readonly #routine: Routine;
+  readonly #schedule: ExchangeSchedule;
   readonly #slowdownMax: () => number;
   readonly #admit: ReplicaNode['admit'];
   #collectedMs: number;
-  /** The checksum after the last work(). */
-  #checksum = 0;
-  /** How many of our exchanges in a row have asked for a full comparison. */
-  #inconclusive = 0;
   /** Records of this node's previous replica, which the next work() applies. */
   #inherited: StateEntry[] = [];
-  #wantsExchange = false;
-  #wantsFull = false;
   #writtenBefore = 0;
   /** The bytes of the values that exchanges have sent. */
   #sent = 0;
@@ -160,12 +146,11 @@ export class Replica {
     this.#options = options;
     this.#prng = prng;
     this.#send = send;
-    this.#routine = new Routine(options.intervalMs, prng);
     this.#slowdownMax = slowdownMax;
     this.#admit = admit;
     this.spreader = new Spreader(nowMs, store, this.#replicaPeers, options, prng, {
       send: (to, kind, packet) => this.#say(to, kind, packet, false, 0),
-      overflowed: () => this.#exchangeSoon(),
+      overflowed: () => this.#schedule.soon(),
       compare: (atMs, peer) => this.exchange(atMs, peer),
     });
     this.#exchanges = new Exchanges({
@@ -201,8 +186,7 @@ export class Replica {
     });
     this.#sweepMs = nowMs + 1000;
     this.#renewedMs = nowMs;
-    // A random start, so that nodes that start together do not send at the same moments.
-    this.#exchangeAtMs = nowMs + Math.floor(prng.unit() * Math.min(SOON_MS, options.intervalMs));
+    this.#schedule = new ExchangeSchedule(nowMs, options.intervalMs, prng);
     this.#collectedMs = nowMs + Math.floor((prng.unit() - 0.25) * options.collector.intervalMs);
   }
 
@@ -235,18 +219,25 @@ export class Replica {
     return sum.low;
   }
 
-  /**
-   * Starts an exchange because `peer` has reported a checksum that differs from ours.
-   *
-   * An empty `peer` means that our checksum has changed, but our neighbour on the heartbeat ring cannot compare it
-   * because it does not have the map. The exchange is then with the next member on the ring that has the map.
-   */
+  /** Starts an exchange because `peer`, our successor on the ring, has reported a checksum that differs from ours. */
   repair(nowMs: number, peer: string): void {
     this.#noteMessage(nowMs, peer);
-    this.#uncompared = peer === '' ? this.checksum : undefined;
-    if (!this.spreader.isRepaired || this.#holds > 0) return;
-    this.#next = peer === '' ? this.#replicaPeers.after(this.store.node) : undefined;
-    if (this.#replicaPeers.has(this.#next ?? peer)) this.exchange(nowMs, this.#next ?? peer);
+    this.#uncompared = undefined;
+    if (!this.#followsRing) return;
+    this.#next = undefined;
+    if (this.#replicaPeers.has(peer)) this.exchange(nowMs, peer);
+  }
+
+  /** Our checksum has changed, but our successor lacks the map. Compares with the next member that has it. */
+  repairPastSuccessor(nowMs: number): void {
+    this.#uncompared = this.checksum;
+    if (!this.#followsRing) return;
+    this.#next = this.#replicaPeers.after(this.store.node);
+    if (this.#next !== undefined) this.exchange(nowMs, this.#next);
+  }
+
+  get #followsRing(): boolean {
+    return this.spreader.isRepaired && this.#holds === 0;
   }
 
   /**
@@ -262,7 +253,7 @@ export class Replica {
       const { name } = peer;
       const hadMap = replicaPeers.update(name, before);
       this.#collector.notePeer(nowMs, peer, hadMap);
-      if (hadMap !== replicaPeers.has(name)) this.#routine.noteChange(nowMs);
+      if (hadMap !== replicaPeers.has(name)) this.#schedule.noteChange(nowMs);
       // After a long absence, the peer's announcement of this map has expired here, and returns later than the peer.
       isReunion ||= replicaPeers.mayShare(name) && before !== undefined && !isReachable(before);
       this.#owners.notePeer(nowMs, name, before?.isLive === true);
@@ -272,20 +263,15 @@ export class Replica {
     // This node was alone and now has peers. Its copy may be out of date, so start an exchange. No peer has the records
     // that this node owns, so send those too.
     if (hadNobody && replicaPeers.size > 0) {
-      this.#exchangeAtMs = Math.min(this.#exchangeAtMs, nowMs);
+      this.#schedule.now(nowMs);
       for (const slot of this.store.group(KEY_SPACE.own, bytesOf(this.store.node))) this.spreader.add(slot, true);
     }
-    // Run an exchange soon if the number of peers has doubled. Our latest rumors went only to the few members that we
-    // knew to have the map, so the others may have missed them.
-    const hasDoubled = replicaPeers.size > 2 * this.#peerCountBefore;
-    if (hasDoubled) this.#exchangeSoon();
-    if (hasDoubled || replicaPeers.size < this.#peerCountBefore) this.#peerCountBefore = replicaPeers.size;
+    this.#schedule.notePeerCount(replicaPeers.size);
   }
 
   /** Call this when the store has accepted a record from another member, or from a snapshot. */
-  noteRecord(nowMs: number, { writer, timeMs }: StateEntry): void {
-    const { arrival } = this.spreader;
-    if (writer.endsWith('!')) this.#owners.review(nowMs, nodeOf(writer));
+  noteRecord(nowMs: number, { writer, timeMs }: StateEntry, arrival: Arrival | undefined): void {
+    if (isOwnerWriter(writer)) this.#owners.review(nowMs, nodeOf(writer));
     else if (arrival?.by === 'exchange') this.#initialSync.noteReceived(nowMs, arrival.peer, timeMs);
   }
 
@@ -296,9 +282,9 @@ export class Replica {
   noteRestored(nowMs: number, latestMs: number): void {
     if (latestMs > 0) this.restoredMs = Math.min(this.restoredMs || latestMs, latestMs);
     this.#lacked ??= new Set();
-    this.#owners.needsReview = true;
+    this.#owners.reviewLater();
     this.#initialSync.reset();
-    this.#exchangeAtMs = Math.min(this.#exchangeAtMs, nowMs);
+    this.#schedule.now(nowMs);
   }
 
   /** Handles a message about this map from another member. */
@@ -364,9 +350,9 @@ export class Replica {
         const wasPeer = this.#replicaPeers.noteRefusal(nowMs, from);
         this.#exchanges.noteRefusal(nowMs, from);
         if (!wasPeer) break;
-        this.#owners.needsReview = true;
+        this.#owners.reviewLater();
         this.spreader.followZones();
-        if (from === this.#next) this.repair(nowMs, '');
+        if (from === this.#next) this.repairPastSuccessor(nowMs);
         break;
       }
       default:
@@ -389,37 +375,25 @@ export class Replica {
   work(nowMs: number): boolean {
     this.#applyInherited(nowMs);
     this.spreader.awaitPeers(nowMs);
-    const peer = this.#exchanges.nextPeer;
-    this.spreader.arrival = peer === undefined ? undefined : { nowMs, peer, by: 'exchange' };
     const { writers } = this.store.log;
     this.#exchanges.work(nowMs);
-    this.#owners.needsReview ||= this.store.log.writers !== writers;
-    this.spreader.arrival = undefined;
-    const { checksum } = this;
-    if (checksum !== this.#checksum) this.#routine.noteChange(nowMs);
-    this.#checksum = checksum;
-    if (this.#wantsExchange && this.#exchangeAtMs > nowMs + 2 * SOON_MS)
-      this.#exchangeAtMs = nowMs + Math.floor(SOON_MS * (1 + this.#prng.unit()));
-    this.#wantsExchange = false;
+    if (this.store.log.writers !== writers) this.#owners.reviewLater();
+    this.#schedule.endTurn(nowMs, this.checksum);
     if (this.#handover?.advance(nowMs, this.#sent)) this.#handover = undefined;
-    return this.#initialSync.advance(nowMs) || this.#exchanges.nextPeer !== undefined;
+    return this.#initialSync.advance(nowMs) || this.#exchanges.hasWork;
   }
 
   /** When tick() is due. */
   get dueMs(): number {
     const isIdle = this.#exchanges.isIdle && !this.store.awaitsTime && this.#given === 0;
     const checkMs = isIdle ? Number.POSITIVE_INFINITY : this.#sweepMs;
-    const ownMs = Math.min(checkMs, this.#exchangeDueMs, this.#collectAtMs);
+    const ownMs = Math.min(checkMs, this.#schedule.dueMs, this.#collectAtMs);
     const waitMs = Math.min(this.#initialSync.dueMs, this.#handover?.dueMs ?? ownMs, this.#owners.dueMs);
     return Math.min(ownMs, waitMs, this.spreader.dueMs, this.#exchanges.dueMs, this.#history.dueMs);
   }
 
-  get #exchangeDueMs(): number {
-    return this.#options.intervalMs > 0 ? Math.min(this.#exchangeAtMs, this.#routine.dueMs) : Number.POSITIVE_INFINITY;
-  }
-
   get #collectAtMs(): number {
-    const slowdown = this.store.tombstones.size > 0 ? 1 : this.#routine.slowdown;
+    const slowdown = this.store.tombstones.size > 0 ? 1 : this.#schedule.slowdown;
     return this.#collectedMs + Math.max(1, Math.floor((slowdown * this.#options.collector.intervalMs) / 4));
   }
 
@@ -443,7 +417,7 @@ export class Replica {
       this.#askMissing(nowMs);
       this.#foldCounters(nowMs);
     }
-    if (nowMs >= this.#exchangeDueMs) this.#exchangeWithAny(nowMs);
+    if (nowMs >= this.#schedule.dueMs) this.#exchangeWithAny(nowMs);
     this.spreader.awaitPeers(nowMs);
     this.spreader.tick(nowMs);
   }
@@ -464,8 +438,8 @@ export class Replica {
   }
 
   #begin(nowMs: number, peer: string, report: Reported, mode: ExchangeMode): void {
-    const chosen = this.#wantsFull && this.#options.strategy !== CHECKSUM_FIRST ? RANGE : this.#options.strategy;
-    this.#wantsFull = false;
+    const { strategy } = this.#options;
+    const chosen = this.#schedule.takeFull() && strategy !== CHECKSUM_FIRST ? RANGE : strategy;
     this.stats.exchanges++;
     this.stats.writesWanted = this.store.stats.written - this.#writtenBefore;
     this.#writtenBefore = this.store.stats.written;
@@ -527,8 +501,7 @@ export class Replica {
   timeStepped(nowMs: number): void {
     this.#initialSync.reset();
     this.#collector.timeStepped(nowMs);
-    this.#wantsFull = true;
-    if (this.#options.intervalMs > 0) this.#exchangeAtMs = nowMs;
+    this.#schedule.fullNow(nowMs);
   }
 
   /** The time since which this replica knows of every deletion in the map, ms since 1970. */
@@ -547,9 +520,7 @@ export class Replica {
   }
 
   #exchangeWithAny(nowMs: number): void {
-    const isRoutine = this.#exchangeAtMs === Number.POSITIVE_INFINITY && this.#initialSync.hasFinishedAny;
-    this.#exchangeAtMs = Number.POSITIVE_INFINITY;
-    this.#routine.restart(nowMs, this.#slowdownMax());
+    const isRoutine = this.#schedule.take(nowMs, this.#slowdownMax()) === 'routine' && this.#initialSync.hasFinishedAny;
     const peer = this.#partner();
     if (peer === undefined) return;
     const isOnRing = this.#options.reliesOnRing && this.spreader.isRepaired && this.#uncompared !== this.checksum;
@@ -573,23 +544,15 @@ export class Replica {
 
   #finished(nowMs: number, report: ExchangeReport): void {
     this.stats.entriesByExchange += report.stats.entriesApplied;
-    if (report.needsFull) this.#wantsFull = true;
+    this.#schedule.noteFinished(nowMs, report);
     if (report.isComplete && !report.needsFull) this.#compared(nowMs, report);
     if (!report.isOpener) return;
-    if (!report.isComplete) {
-      this.stats.exchangesFailed++;
-      this.#routine.noteChange(nowMs);
-    }
+    if (!report.isComplete) this.stats.exchangesFailed++;
     // If this replica has completed no exchange yet and its partner has gone or lacks the map, try another member at
     // once. Otherwise the replica would stay empty until the next regular exchange.
     const peers = this.#replicaPeers;
     const isUseless = !peers.mayShare(report.peer) || (peers.announces(report.peer) && !peers.has(report.peer));
-    if (isUseless && !this.#initialSync.hasFinishedAny) this.#exchangeAtMs = nowMs;
-    const { entriesApplied, entriesSent, entriesObsolete } = report.stats;
-    const hasFound = entriesApplied + entriesSent + entriesObsolete > 0;
-    // Replicas with different secrets ask for a full comparison every time, so only the first request is urgent.
-    this.#inconclusive = this.#wantsFull ? this.#inconclusive + 1 : 0;
-    if (hasFound || this.#inconclusive === 1) this.#exchangeSoon();
+    if (isUseless && !this.#initialSync.hasFinishedAny) this.#schedule.now(nowMs);
   }
 
   /** Called after a complete exchange, when each side has all records that the other side had. */
@@ -602,10 +565,6 @@ export class Replica {
     this.#lacked = undefined;
   }
 
-  #exchangeSoon(): void {
-    this.#wantsExchange = this.#options.intervalMs > 0;
-  }
-
   #hear(arrival: Arrival, body: Uint8Array): void {
     const { nowMs, peer: from } = arrival;
     const rumors = readRumors(body, this.store.table);
@@ -615,9 +574,8 @@ export class Replica {
     }
     this.store.stats.stale += rumors.copies.length;
     if (arrival.by === 'slices') for (const slot of rumors.copies) this.spreader.noteSent(slot);
-    this.spreader.arrival = arrival;
-    if (rumors.entries.length > 0) this.stats.entriesByRumor += this.store.apply(nowMs, rumors.entries, []).applied;
-    this.spreader.arrival = undefined;
+    if (rumors.entries.length > 0)
+      this.stats.entriesByRumor += this.store.apply(nowMs, rumors.entries, [], arrival).applied;
     const request = this.#large.request(nowMs, rumors.names);
     if (request) this.#say(from, BODY.want, request, false, 0);
   }

@@ -2,6 +2,7 @@ import { bytesOf } from '../../util/bytes.ts';
 import type { Prng } from '../../util/prng.ts';
 import type { MapStore } from '../store/map-store.ts';
 import { KEY_SPACE, nodeOf } from '../store/record.ts';
+import type { Arrival } from '../store/store-types.ts';
 import { BODY, RECORDS } from './body.ts';
 import { HubRoute } from './hub-route.ts';
 import { isFirst, type ReplicaPeers } from './replica-peers.ts';
@@ -44,13 +45,6 @@ export interface SpreaderOptions {
   readonly packetBytes: number;
 }
 
-/** The message in which records have come. */
-export interface Arrival {
-  readonly nowMs: number;
-  readonly peer: string;
-  readonly by: 'slices' | 'gossip' | 'exchange' | 'forward';
-}
-
 interface SpreaderPort {
   /** Sends a packet to these members, and must copy it. `kind` is BODY.rumors, BODY.forwarded or RECORDS. */
   send(to: readonly string[], kind: number, packet: Uint8Array): void;
@@ -68,8 +62,6 @@ interface SpreaderPort {
  * In both cases, a packet is encoded once for all its receivers.
  */
 export class Spreader {
-  /** The message whose records the store is currently applying. The caller sets this field while it applies them. */
-  arrival: Arrival | undefined;
   readonly #store: MapStore;
   readonly #peers: ReplicaPeers;
   readonly #options: SpreaderOptions;
@@ -132,8 +124,7 @@ export class Spreader {
    * Queues a record that the store has accepted. `isOrigin` is true when no other member has it, because this node has
    * written or restored it.
    */
-  add(slot: number, isOrigin: boolean): void {
-    const { arrival } = this;
+  add(slot: number, isOrigin: boolean, arrival?: Arrival): void {
     const writer = nodeOf(this.#store.table.writer(slot));
     const isOurs = isOrigin || writer === this.#store.node;
     this.#hub.confirm(slot);

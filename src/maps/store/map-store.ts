@@ -22,6 +22,7 @@ import {
   encodeValue,
   expiryOf,
   generationOf,
+  isOwnerWriter,
   KEY_SPACE,
   mayWrite,
   nodeOf,
@@ -36,7 +37,7 @@ import { KIND, RecordTable } from './record-table.ts';
 import { Refusals } from './refusals.ts';
 import { Restamper } from './restamper.ts';
 import { SlotSets } from './slot-sets.ts';
-import type { StoreChange, StoreOptions, StoreStats } from './store-types.ts';
+import type { Origin, StoreChange, StoreOptions, StoreStats } from './store-types.ts';
 import { Tombstones } from './tombstones.ts';
 
 const NO_BASE: Stamp = { timeMs: 0, counter: 0 };
@@ -189,7 +190,7 @@ export class MapStore implements ReconcileStore {
     const value = encodeValue({ expiresMs, base: held ? latestSeen(held) : NO_BASE, payload });
     const entry = { key, writer, sequence, timeMs, counter, kind, value };
     this.stats.written++;
-    this.#store(entry, parseKey(key) as RecordKey, slot, held, true);
+    this.#store(entry, parseKey(key) as RecordKey, slot, held, 'written');
   }
 
   /**
@@ -236,12 +237,17 @@ export class MapStore implements ReconcileStore {
 
   // Writes of others
 
-  apply(nowMs: number, entries: readonly StateEntry[], covers: readonly Cover[]): ApplyResult {
+  apply(
+    nowMs: number,
+    entries: readonly StateEntry[],
+    covers: readonly Cover[],
+    origin: Origin = 'restored',
+  ): ApplyResult {
     const result = { applied: 0, stale: 0, refused: 0, obsolete: [] as number[] };
     const { wallMs } = this;
     this.#repair(wallMs);
     for (let i = 0; i < entries.length; i++) {
-      const outcome = this.#apply(nowMs, wallMs, entries[i] as StateEntry);
+      const outcome = this.#apply(nowMs, wallMs, entries[i] as StateEntry, origin);
       if (outcome === 'obsolete') result.obsolete.push(i);
       else result[outcome]++;
       if (outcome === 'refused') this.#refusals.refused(nowMs, entries[i] as StateEntry);
@@ -256,7 +262,12 @@ export class MapStore implements ReconcileStore {
     return result;
   }
 
-  #apply(nowMs: number, wallMs: number, entry: StateEntry): 'applied' | 'stale' | 'refused' | 'obsolete' {
+  #apply(
+    nowMs: number,
+    wallMs: number,
+    entry: StateEntry,
+    origin: Origin,
+  ): 'applied' | 'stale' | 'refused' | 'obsolete' {
     const key = parseKey(entry.key);
     if (key === undefined || !this.#isAllowed(wallMs, entry, key)) return 'refused';
     if (key.space === KEY_SPACE.counter && this.folds.contains(entry, key)) return this.#cover(entry);
@@ -288,7 +299,7 @@ export class MapStore implements ReconcileStore {
     this.clock.observe(entry);
     if (this.#isOursAlone(key) && this.#defend(entry, slot)) return 'stale';
     if (!held) this.tombstones.dormants.remove(entry.key);
-    this.#store(entry, key, slot, held, false);
+    this.#store(entry, key, slot, held, origin);
     return 'applied';
   }
 
@@ -345,7 +356,7 @@ export class MapStore implements ReconcileStore {
   }
 
   #isGone(writer: string): boolean {
-    return writer.endsWith('!') && this.#goneOwners.has(nodeOf(writer));
+    return isOwnerWriter(writer) && this.#goneOwners.has(nodeOf(writer));
   }
 
   #limitMs(wallMs: number): number {
@@ -357,7 +368,8 @@ export class MapStore implements ReconcileStore {
   }
 
   /** Stores a record that is newer than the present one, `held`. */
-  #store(entry: StateEntry, key: RecordKey, slot: number, held: StateEntry | undefined, isLocal: boolean): void {
+  #store(entry: StateEntry, key: RecordKey, slot: number, held: StateEntry | undefined, origin: Origin): void {
+    const isLocal = origin === 'written';
     const previous = this.#payload(slot);
     if (held) this.#unindex(slot, key, held);
     const put = this.table.put(entry, slot);
@@ -370,8 +382,7 @@ export class MapStore implements ReconcileStore {
       isTimed && key.space !== KEY_SPACE.horizon ? hasEnded(entry, this.wallMs) : entry.kind === KIND.tombstone;
     this.#index(put, key, entry, isEnd);
     if (key.space === KEY_SPACE.counter) for (const folded of this.folds.note(entry, key)) this.#drop(folded);
-    this.#options.fresh?.(put, isLocal);
-    this.#options.taken?.(entry, isLocal);
+    this.#options.stored?.(put, entry, origin);
     this.#reportChange(key, isEnd ? (isTimed ? 'expire' : 'delete') : 'set', put, previous, entry.writer, isLocal);
   }
 
@@ -493,7 +504,7 @@ export class MapStore implements ReconcileStore {
   }
 
   #ownerWriters(): string[] {
-    return [...this.table.log.names()].filter((writer) => writer.endsWith('!'));
+    return [...this.table.log.names()].filter(isOwnerWriter);
   }
 
   #slotsOfOwner(node: string): number[] {
@@ -525,7 +536,7 @@ export class MapStore implements ReconcileStore {
       parseKey(key) as RecordKey,
       -1,
       undefined,
-      true,
+      'written',
     );
     return true;
   }
@@ -546,7 +557,7 @@ export class MapStore implements ReconcileStore {
     if (entry.timeMs > this.limitMs) this.restamper.noteRestoredAhead();
     else this.clock.observe(entry);
     const slot = this.table.find(entry.key);
-    this.#store(copyEntry(entry), key, slot, slot < 0 ? undefined : this.read(slot), false);
+    this.#store(copyEntry(entry), key, slot, slot < 0 ? undefined : this.read(slot), 'restored');
   }
 
   /** Makes our own records from a snapshot belong to this process. */

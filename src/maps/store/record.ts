@@ -99,6 +99,11 @@ export function writerOf(node: string, generation: number, isOwn: boolean): stri
   return `${node}#${generation.toString(36)}${isOwn ? '!' : ''}`;
 }
 
+/** True for the name under which a node writes the records that end with it: its namespace and its horizon. */
+export function isOwnerWriter(writer: string): boolean {
+  return writer[writer.length - 1] === '!';
+}
+
 /** Caches the last call of nodeOf(), because each rule that checks a record calls it again. */
 const last = { writer: '', node: '' };
 
@@ -147,7 +152,7 @@ export function parseElement(rest: Uint8Array): { readonly element: Uint8Array; 
  * the tag names, but everybody may delete it.
  */
 export function mayWrite(key: RecordKey, writer: string, isTombstone: boolean): boolean {
-  const isOwn = writer.endsWith('!');
+  const isOwn = isOwnerWriter(writer);
   switch (key.space) {
     case KEY_SPACE.shared:
       return !isOwn && key.hasRest;

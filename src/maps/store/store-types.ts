@@ -36,6 +36,16 @@ export interface Dormant extends Stamp {
   readonly keptMs: number;
 }
 
+/** The message in which records have come. */
+export interface Arrival {
+  readonly nowMs: number;
+  readonly peer: string;
+  readonly by: 'slices' | 'gossip' | 'exchange' | 'forward';
+}
+
+/** Where a record comes from: a write of this node, a snapshot or an earlier replica of this node, or another member. */
+export type Origin = 'written' | 'restored' | Arrival;
+
 export interface StoreOptions {
   readonly node: string;
   /** The generation of this process. It is larger than in all previous processes of this node. */
@@ -69,10 +79,8 @@ export interface StoreOptions {
   readonly conflicted?: (conflict: StoreConflict) => void;
   /** Called when a record was refused because its writer's clock is too far ahead. */
   readonly clockRefused?: (node: string, aheadMs: number) => void;
-  /** Called for each stored record, local or received, because other members may not have it yet. */
-  readonly fresh?: (slot: number, isLocal: boolean) => void;
-  /** Called at the same moments as `fresh`, but gets the record itself instead of its slot. */
-  readonly taken?: (entry: StateEntry, isLocal: boolean) => void;
+  /** Called for each stored record. */
+  readonly stored?: (slot: number, entry: StateEntry, origin: Origin) => void;
 }
 
 /** Statistics of the records. */

@@ -4,7 +4,7 @@ import type { RangeSum, StateEntry } from '../reconcile/port.ts';
 import type { Capacity } from './capacity.ts';
 import { DormantTombstones } from './dormant-tombstones.ts';
 import { PurgedTombstones } from './purged-tombstones.ts';
-import { expiryOf, KEY_SPACE } from './record.ts';
+import { expiryOf, isOwnerWriter, KEY_SPACE } from './record.ts';
 import type { RecordTable } from './record-table.ts';
 import type { StoreStats } from './store-types.ts';
 
@@ -94,8 +94,8 @@ export class Tombstones {
     const { table } = this.#store;
     const { key, writer, sequence, timeMs, counter, value } = table.read(slot);
     // Keep no dormant copy if the record has a single owner, because no other node could reissue its tombstone. Such
-    // records are those in a node's own namespace (the writer name ends with `!`), and a node's part of a counter.
-    const isOwned = writer.endsWith('!') || key[0] === KEY_SPACE.counter;
+    // records are those in a node's own namespace, and a node's part of a counter.
+    const isOwned = isOwnerWriter(writer) || key[0] === KEY_SPACE.counter;
     if (!isOwned && this.isKeptHere(key))
       this.dormants.keep(latin1(key), { timeMs, counter, writer, keptMs: this.#store.wallMs }, expiryOf(value) > 0);
     this.purged.note(table.position(slot), timeMs);
