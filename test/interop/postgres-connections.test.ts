@@ -90,3 +90,15 @@ test('the store tells when queries wait for its pool', async () => {
   }
   expect(seen).toEqual([false, false, true]);
 });
+
+test('requests for a connection do not pile up in a pool that the program has exhausted', async () => {
+  const pool = database.poolOf(database.url, { max: 2 });
+  const store = postgresStore(pool);
+  await patient(store).load('first', 'k');
+  const taken = await Promise.all([pool.connect(), pool.connect()]);
+  for (const _ of range(20)) await expect(store.load('first', 'k', 60)).rejects.toMatchObject({ isUnchanged: true });
+  expect(pool.waitingCount).toBeLessThanOrEqual(3);
+  for (const client of taken) client.release();
+  await vi.waitUntil(() => pool.idleCount === 2 && pool.waitingCount === 0, { timeout: LONG_MS });
+  expect(await patient(store).load('first', 'k')).toBeUndefined();
+});

@@ -56,3 +56,11 @@ test('a trigger that is blocked holds up only its own commit, and queues for its
   expect(await bad.finally(() => (isInDemand = false))).toBe(true);
   await Promise.all(demand);
 });
+
+test("a trigger function's own lock timeout replaces the commit's", async () => {
+  const record = `INSERT INTO seen VALUES (current_setting('lock_timeout'))`;
+  const { owner, commit } = await triggered('own', 'CREATE TABLE seen (setting text)', record);
+  await owner.query('ALTER FUNCTION audit SET lock_timeout = 0');
+  expect(await commit(0, 'k')).toBe(true);
+  expect((await owner.query('SELECT * FROM seen')).rows).toEqual([{ setting: '0' }]);
+});

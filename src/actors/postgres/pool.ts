@@ -54,6 +54,13 @@ export const CHECK_TABLES = `DO $$ BEGIN
   END IF;
   END $$`;
 
+/**
+ * The number of our requests for a connection that have timed out. A request cannot be withdrawn, and without
+ * `connectionTimeoutMillis` a pool keeps it for ever. More of them than the pool's size cannot all be connecting, so one
+ * is still in the pool's queue, and a further request would only wait behind it.
+ */
+const overdueRequests = new WeakMap<PostgresPool, number>();
+
 export function poolSize(pool: PostgresPool): number {
   return (pool as LendingPool).options?.max ?? POOL_SIZE;
 }
@@ -73,9 +80,13 @@ export function connectionsMax(pool: PostgresPool): number {
  * connection of a statement that hangs.
  */
 export function connect(pool: PostgresPool, endMs: number): Promise<Connection> {
+  const count = (more: number): unknown => overdueRequests.set(pool, (overdueRequests.get(pool) ?? 0) + more);
+  if ((overdueRequests.get(pool) ?? 0) > poolSize(pool))
+    return Promise.reject(new Overdue('the pool has no free connection'));
   const connecting = borrow(pool);
   return until(endMs, connecting).catch((error) => {
-    connecting.then((late) => late.release(false)).catch(() => undefined);
+    count(1);
+    void Promise.allSettled([connecting.then((late) => late.release(false))]).then(() => count(-1));
     throw error;
   });
 }
