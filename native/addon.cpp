@@ -29,7 +29,6 @@
 #ifdef __linux__
 #include "binding/aes_gcm.hpp"
 #include "binding/descriptors.hpp"
-#include "binding/huge_pages.hpp"
 #include "binding/notify.hpp"
 #include "binding/udp.hpp"
 #endif
@@ -51,7 +50,6 @@ class HearsayAddon : public Napi::Addon<HearsayAddon> {
     binding::register_aes_gcm(env, data_, exports);
     binding::register_udp(env, data_, exports);
     binding::register_descriptors(env, exports);
-    binding::register_huge_pages(env, exports);
     binding::register_notify(env, exports);
 #endif
   }

@@ -88,13 +88,16 @@ class CommonForm {
     Span from{};
     Span name{};
     uint32_t incarnation = 0;
-    if (!take(head) || head != 0x83) return false;
+    uint32_t evidence = 0;
+    if (!take(head) || (head != 0x83 && head != 0x84)) return false;
     if (!key("From") || !take_raw(from) || from.length == 0) return false;
+    if (head == 0x84 && (!key("Hs") || !take_uint(evidence))) return false;
     if (!key("Incarnation") || !take_uint(incarnation)) return false;
     if (!key("Node") || !take_raw(name) || name.length == 0) return false;
     set32(target, record::number, incarnation);
     set_span(target, record::nameOffset, name);
     set_span(target, record::fromOffset, from);
+    set32(target, record::ext, evidence);
     return true;
   }
 

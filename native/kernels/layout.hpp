@@ -142,7 +142,7 @@
 
 #define HEARSAY_MESSAGE(X) \
   X(ping, 0) X(indirectPing, 1) X(ack, 2) X(suspect, 3) X(alive, 4) X(dead, 5) X(pushPull, 6) X(compound, 7)          \
-  X(user, 8) X(compress, 9) X(nack, 11) X(hasCrc, 12) X(rumor, 200) X(layer, 204)
+  X(user, 8) X(compress, 9) X(nack, 11) X(hasCrc, 12) X(rumor, 200) X(layer, 204) X(deaths, 206)
 
 #define HEARSAY_EXT(X) \
   X(stalled, 2) X(fast, 16) X(state, 32) X(pauseShift, 6) X(sequenceShift, 8)

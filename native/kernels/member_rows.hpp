@@ -170,7 +170,17 @@ class MemberRows {
 
   /// These prefetch the index entry that slot_of() reads, and the row to which that entry points.
   void fetch_slot_of(uint32_t name_id) const { fetch(slot_of_ + (name_id < name_capacity_ ? name_id : 0)); }
-  void fetch_row_of(uint32_t name_id) const { fetch(&row(slot_of(name_id))); }
+  void fetch_row_of(uint32_t name_id) const {
+    const Row& at = row(slot_of(name_id));
+    // An arena is aligned to only 16 bytes, so a row may span two cache lines.
+    fetch(&at.name_id);
+    fetch(&at.ext);
+  }
+  /// Prefetches the journal entry that is `ahead` entries after the next one.
+  void fetch_journal(uint32_t ahead) const {
+    using namespace layout;
+    fetch(words_ + (table::journalOffset + (word(table::journalEnd) + ahead) % journal::entries * journal::stride) / 4);
+  }
 
   bool has_row() const {
     const uint32_t free = word(layout::table::freeRow);

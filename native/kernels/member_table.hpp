@@ -174,7 +174,7 @@ class MemberTable {
  private:
   static constexpr uint32_t kNothing = 255;
   /// The number of records whose names look_ahead() looks up together, before any of them is applied.
-  static constexpr uint32_t kAhead = 16;
+  static constexpr uint32_t kAhead = 32;
   static constexpr uint32_t kPlus = 1;
   static constexpr uint32_t kMinus = 0xffffffffu;
 
@@ -190,6 +190,7 @@ class MemberTable {
       }
       found[i] = {names_->hash_of(names[i]), 0};
       names_->fetch_bucket(found[i].hash);
+      rows_.fetch_journal(i);
     }
     for (uint32_t i = 0; i < count; i++) {
       found[i].id = names_->first_id(found[i].hash);

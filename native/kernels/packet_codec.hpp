@@ -202,6 +202,8 @@ class PacketCodec {
       case message::rumor:
       case message::layer:
         return add_data(kind, at + 1, end);
+      case message::deaths:
+        return add_deaths(at + 1, end);
       case message::compound:
         return depth == kNestingMax ? reject::nestedTooDeep : open_compound(at + 1, end, depth + 1);
       case message::compress:
@@ -224,7 +226,7 @@ class PacketCodec {
       const uint32_t length = msgpack::load_be16(base_ + lengths + 2 * i);
       if (length > end - part) return reject::truncated;
       const uint32_t code = dispatch(part, part + length, depth, true);
-      if (code != reject::none) return code;
+      if (code != reject::none || base_[part] == message::deaths) return code;
       part += length;
     }
     return reject::none;
@@ -249,6 +251,31 @@ class PacketCodec {
   uint32_t add_record(uint32_t kind, uint32_t at, uint32_t end) {
     uint8_t* target = new_record(kind);
     return target == nullptr ? layout::reject::oversized : decoder_.decode(kind, at, end, target);
+  }
+
+  /// Reads a list (src/wire/death-list.ts) into one record of a dead message per entry.
+  uint32_t add_deaths(uint32_t at, uint32_t end) {
+    using namespace layout;
+    constexpr uint32_t kHeaderBytes = 5;
+    while (at < end) {
+      if (end - at < kHeaderBytes) return reject::truncated;
+      const uint32_t name = at + kHeaderBytes;
+      const uint32_t from = name + base_[at + 3];
+      const uint32_t next = from + base_[at + 4];
+      if (next > end) return reject::truncated;
+      if (from == name || next == from) return reject::fieldInvalid;
+      const uint8_t* target = new_record(message::dead);
+      if (target == nullptr) return reject::oversized;
+      const auto record = static_cast<uint32_t>(target - base_);
+      store(record + record::ext, base_[at]);
+      store(record + record::number, msgpack::load_be16(base_ + at + 1));
+      store(record + record::nameOffset, name);
+      store(record + record::nameLength, from - name);
+      store(record + record::fromOffset, from);
+      store(record + record::fromLength, next - from);
+      at = next;
+    }
+    return reject::none;
   }
 
   uint32_t add_data(uint32_t kind, uint32_t at, uint32_t end) {

@@ -13,6 +13,7 @@ import { ZONES_MAX } from '../protocol/table/scope.ts';
 import { errorMessage } from '../util/error-message.ts';
 import { HearsayError } from '../util/errors.ts';
 import { VERSION } from '../util/version.ts';
+import { demoteBackgroundThreads } from './background-threads.ts';
 import { LoadTestProgress } from './loadtest-progress.ts';
 import { checkTuning, tuningPairs } from './loadtest-tuning.ts';
 import { EXIT_FAILED, EXIT_INTERRUPTED, integer, interruptSignal, outputFile, ratio } from './options.ts';
@@ -150,6 +151,7 @@ export async function runLoadTestCommand(options: LoadTestCommandOptions): Promi
   const progress = new LoadTestProgress(terminal, options.nodes);
   let report: LoadTestReport;
   try {
+    demoteBackgroundThreads(options.nodes);
     const run = options.simulate ? simulateLoadTest : runLoadTest;
     report = await run({
       nodes: options.nodes,

@@ -26,7 +26,6 @@ import { addressOf, FIRST_IP, indexOf, nameOf } from './addresses.ts';
 import { Broadcasts, timedMessage } from './broadcasts.ts';
 import { suspectFalsely } from './false-suspicion.ts';
 import { Faults } from './faults.ts';
-import { useHugePages } from './huge-pages.ts';
 import { introduction, stateOf } from './introduction.ts';
 import { type LoadNode, NEVER_MS } from './load-node.ts';
 import { type ThreadWorld, WorldOfNode } from './node-world.ts';
@@ -250,7 +249,6 @@ export class LoadThread {
     // It has merged the members instead, so it has not heard from them, and counts them differently.
     first.driver.turn((now) => first.engine.tableWritten(now));
     this.#nodes.forEach(noteView);
-    if (this.#backend.name === 'native') useHugePages(this.#nodes);
   }
 
   /** Restarts the nodes' clock. Call this on all threads at the same time, or some members will appear dead. */

@@ -70,7 +70,8 @@ const ZONE_BYTES_PER_ROW = 7;
 const BYTES_PER_NODE = 40_000;
 const SAMPLE_MS = 1000;
 const RESET_MS = 250;
-const YOUNG_MB = 128;
+/** V8 makes a semi-space a third of this. */
+const YOUNG_MB = 96;
 /**
  * Maximum number of concurrent joins per thread. More joins would only wait: each needs CPU time on the joining node's
  * thread, and most also need an answer from the single seed node.
@@ -96,7 +97,7 @@ const BACKLOG_MS_MAX = 60_000;
  * and collect all of it at each. `resourceLimits` has no initial sizes.
  */
 function sizeHeaps(nodesPerThread: number): void {
-  if (nodesPerThread * BYTES_PER_NODE > YOUNG_MB * 2 ** 20) setFlagsFromString(`--min-semi-space-size=${YOUNG_MB / 4}`);
+  if (nodesPerThread * BYTES_PER_NODE > YOUNG_MB * 2 ** 20) setFlagsFromString(`--min-semi-space-size=${YOUNG_MB / 3}`);
   setFlagsFromString(`--initial-old-space-size=${Math.ceil(64 + (nodesPerThread * BYTES_PER_NODE * 1.5) / 2 ** 20)}`);
 }
 

@@ -37,6 +37,12 @@ export class Tally {
   readonly #declarations = new Uint32Array(LATENCY_BUCKETS);
   /** By node: the time of the first dead declaration about it, -1 = none. */
   readonly #firsts: Int32Array;
+  /**
+   * By name id: 1 for the nodes of the latest kill whose first dead declaration has been counted. Further declarations
+   * about them have the same latency, and are counted as a run without parsing their names.
+   */
+  readonly #isKnown: Uint8Array;
+  #lastKillMs = Number.NaN;
   readonly #accused = new Set<number>();
   declarationCount = 0;
   falsePositives = 0;
@@ -50,9 +56,12 @@ export class Tally {
     this.#onDeclared = onDeclared;
     this.#killedAtMs = new Float64Array(nodes).fill(Number.NaN);
     this.#firsts = new Int32Array(nodes).fill(-1);
+    this.#isKnown = new Uint8Array(nodes + 1);
   }
 
   killed(node: number, atMs: number): void {
+    if (atMs !== this.#lastKillMs) this.#isKnown.fill(0);
+    this.#lastKillMs = atMs;
     this.#killedAtMs[node] = atMs;
   }
 
@@ -67,6 +76,7 @@ export class Tally {
   restarted(node: number, endedIncarnation = 1): void {
     this.#endedIncarnations.set(node, endedIncarnation);
     this.#killedAtMs[node] = Number.NaN;
+    this.#isKnown.fill(0);
   }
 
   isKilled(node: number): boolean {
@@ -88,21 +98,19 @@ export class Tally {
    */
   countJournal(observer: number, { names, table }: EngineKernels, first: number, atMs: number): number {
     const end = journalEnd(table);
-    // Deaths of nodes that were killed together and are already known to this thread are counted as a run.
-    let [run, runMs] = [0, Number.NaN];
+    let run = 0;
     for (let n = first; n < end; n++) {
-      const { kind, prevStatus, status } = entry.of(table, n);
-      if (kind === CHANGE_KIND.alive && prevStatus === STATUS.suspect) this.#refutations++;
-      else if (kind === CHANGE_KIND.suspect)
-        this.#suspicions += Number(!this.isKilled(indexOfInterned(names, entry.nameId)));
-      else if (status === STATUS.dead && prevStatus <= STATUS.suspect) {
-        const subject = indexOfInterned(names, entry.nameId);
-        if (run === 0) runMs = this.#killedAtMs[subject] as number;
-        if (this.#killedAtMs[subject] === runMs && this.#firsts[subject] !== -1) run++;
-        else this.#countDeclaration(observer, subject, entry.incarnation, atMs);
-      }
+      const { kind, nameId, prevStatus, status } = entry.of(table, n);
+      const isDeath = status === STATUS.dead && prevStatus <= STATUS.suspect;
+      if (isDeath && this.#isKnown[nameId] === 1) run++;
+      else if (isDeath) {
+        const subject = indexOfInterned(names, nameId);
+        this.#countDeclaration(observer, subject, entry.incarnation, atMs);
+        if (this.#killedAtMs[subject] === this.#lastKillMs) this.#isKnown[nameId] = 1;
+      } else if (kind === CHANGE_KIND.alive && prevStatus === STATUS.suspect) this.#refutations++;
+      else if (kind === CHANGE_KIND.suspect) this.#suspicions += Number(!this.isKilled(indexOfInterned(names, nameId)));
     }
-    if (run > 0) this.#countLatency(atMs - runMs, run);
+    if (run > 0) this.#countLatency(atMs - this.#lastKillMs, run);
     return end;
   }
 
@@ -110,6 +118,7 @@ export class Tally {
   reset(): void {
     this.#declarations.fill(0);
     this.#firsts.fill(-1);
+    this.#isKnown.fill(0);
     this.#accused.clear();
     this.declarationCount = 0;
     this.falsePositives = 0;

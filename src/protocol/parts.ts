@@ -146,6 +146,7 @@ export function makeParts(config: EngineConfig, kernels: EngineKernels, emit: (e
       ? new FastPath({
           context,
           outbox,
+          sequences,
           queue,
           onLeader,
           planExchanges: (nowMs, delayMs) => pushPull.planRepairExchanges(nowMs, delayMs),

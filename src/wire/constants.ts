@@ -41,6 +41,8 @@ export const MESSAGE = {
   layer: 204,
   /** The first message on a link (a long-lived stream). Sent only to members that announced the layer `links`. */
   link: 205,
+  /** A list of dead messages (wire/death-list.ts). It ends the compound that contains it. */
+  deaths: 206,
   label: 244,
 } as const;
 

@@ -80,6 +80,10 @@ export class PacketEnvelope {
     this.#compress = options.compress ?? lzwCompress;
   }
 
+  get isEncrypting(): boolean {
+    return this.#key() !== undefined;
+  }
+
   /** Bytes that label and encryption take from the budget of a packet (§5.2). Changes with the keyring. */
   get overheadBytes(): number {
     return this.#labelHeader.length + (this.#key() ? encryptionOverheadBytes(this.#version) : 0);

@@ -121,6 +121,17 @@ export function packetCodecContract(name: string, make: MakeCodec): void {
       expect(decoded(fromHex('cc03abcd'))).toEqual(record(MESSAGE.layer, { data: '03abcd' }));
     });
 
+    it('a list of deaths gives the records of dead messages, and ends its compound', () => {
+      const entry = '3001020102616263';
+      const list = (hex) => fromHex(`ce${hex}`);
+      const single = message(MESSAGE.dead, { From: 'bc', Hs: 0x30, Incarnation: 258, Node: 'a' });
+      expect(decoded(list(entry))).toEqual(decoded(single));
+      expect(indexed(createCodec(make), compound(list(entry.repeat(3)), ping())).records).toBe(3);
+      for (const cut of ['30', '30010201026162']) expect(reject(list(entry + cut))).toEqual([REJECT.truncated]);
+      for (const lengths of ['0001', '0100']) expect(reject(list(`300001${lengths}61`))).toEqual([REJECT.fieldInvalid]);
+      expect(reject(list(entry.repeat(MESSAGES_MAX + 1)))).toEqual([REJECT.oversized]);
+    });
+
     it('the layers of a member are read wherever their key stands, and skipped in other messages', () => {
       const bits = 0x80000005;
       const usual = { Addr: '1234', Hl: bits, Hs: 257, Incarnation: 1, Meta: null, Node: 'a', Port: 1, Vsn: VSN };

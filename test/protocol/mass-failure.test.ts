@@ -2,8 +2,10 @@
 import { expect, it } from 'vitest';
 import { votesNeeded } from '../../src/protocol/detector/votes.ts';
 import { runSplitTrial } from '../../src/sim/trial/split-trial.ts';
+import { sameEndpoint } from '../../src/util/address.ts';
 import { encodeCompound } from '../../src/wire/compound.ts';
-import { EVIDENCE } from '../../src/wire/constants.ts';
+import { EVIDENCE, MESSAGE } from '../../src/wire/constants.ts';
+import { CRC_HEADER_BYTES } from '../../src/wire/packet.ts';
 import { LONG, LONG_SWEEP } from '../helpers/long.ts';
 import { deadBytes } from '../helpers/messages.ts';
 import { acquainted, sum } from '../helpers/simulations.ts';
@@ -48,7 +50,7 @@ it('a late leader sends growing deaths once and in steps, and a punctual one at 
     const { engine } = sim.up.find((node) => node.engine.isLeader);
     const [accuser, ...others] = sim.up.filter((node) => !node.engine.isLeader);
     const turns = [];
-    for (let i = 0, nowMs = Math.ceil(sim.nowMs); i < 60; i++, nowMs += 25) {
+    for (let i = 0, nowMs = Math.ceil(sim.nowMs); i < 60; i++, nowMs += 150) {
       for (const { name } of i < 30 ? others.splice(0, 4) : [])
         engine.handlePacket(nowMs, accuser.address, deadBytes(name, 1, accuser.name, EVIDENCE.confirmed));
       const before = engine.stats.urgentPackets;
@@ -61,6 +63,47 @@ it('a late leader sends growing deaths once and in steps, and a punctual one at 
   expect(punctual[0]).toBeGreaterThan(0);
   expect(late.findIndex(Boolean)).toBeGreaterThanOrEqual(30);
   expect(Math.max(...late)).toBeLessThanOrEqual(50);
+});
+
+/** Lets a late leader release 120 deaths. Returns the packets that one follower got, and the deaths that it then knows. */
+function release({ knowsLists = true, incarnation = 1 }) {
+  const sim = acquainted(300, { history: 0, tuning: { compression: false } }, 1500);
+  const leader = sim.up.find((node) => node.engine.isLeader);
+  const [accuser, ...others] = sim.up.filter((node) => !node.engine.isLeader);
+  const sentBy = ({ engine }) => {
+    const sent = [];
+    for (let one = engine.pollTransmit(); one; one = engine.pollTransmit())
+      sent.push({ ...one, bytes: one.bytes.slice() });
+    return sent;
+  };
+  let [follower, packets, nowMs] = [undefined, 0, Math.ceil(sim.nowMs)];
+  for (const { name } of others.splice(0, 120))
+    leader.engine.handlePacket(nowMs, accuser.address, deadBytes(name, incarnation, accuser.name, EVIDENCE.confirmed));
+  // Only the first timer is late, so the release need not wait for a quiet period.
+  nowMs += 20;
+  for (const endMs = nowMs + 100; nowMs < endMs; nowMs++) {
+    const before = leader.engine.stats.urgentPackets;
+    leader.engine.handleTimeout(nowMs);
+    for (const { to, bytes } of sentBy(leader).filter(() => leader.engine.stats.urgentPackets > before)) {
+      follower ??= others.find(({ address }) => sameEndpoint(address, to));
+      if (!follower || !sameEndpoint(follower.address, to)) continue;
+      packets++;
+      const compound = bytes.subarray(CRC_HEADER_BYTES);
+      if (!knowsLists && compound[1] === 2 && compound[6] === MESSAGE.deaths) compound[6] = 0xef;
+      follower.engine.handlePacket(nowMs, leader.address, compound);
+      for (const answer of sentBy(follower))
+        if (sameEndpoint(answer.to, leader.address)) leader.engine.handlePacket(nowMs, follower.address, answer.bytes);
+    }
+  }
+  return { packets, deaths: follower.engine.stats.memberEvents.dead };
+}
+
+it.each([
+  ['as lists', {}, 1],
+  ['singly if a list cannot hold them', { incarnation: 70_000 }, 4],
+  ['again to a member that skips lists', { knowsLists: false }, 5],
+])('a late leader sends its deaths %s', LONG, (_, options, packets) => {
+  expect(release(options)).toEqual({ packets, deaths: 120 });
 });
 
 it.each([

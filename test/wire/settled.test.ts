@@ -21,10 +21,12 @@ import { ENVELOPE, encodeEnvelope, parseEnvelope } from '../../src/layers/messag
 import { Replicator } from '../../src/maps/replicator.ts';
 import { bytesOf, fromHex, toHex } from '../../src/util/bytes.ts';
 import { MESSAGE } from '../../src/wire/constants.ts';
+import { writeDeath } from '../../src/wire/death-list.ts';
 import { decodeMessage, type Message } from '../../src/wire/decode.ts';
 import { encodeAlive, encodeNodeState } from '../../src/wire/messages.ts';
 import { senderTag } from '../../src/wire/sender-tag.ts';
 import { decodeSync, EMPTY_PARTS, encodeSync, SYNC_PART } from '../../src/wire/sync-message.ts';
+import { deadBytes } from '../helpers/messages.ts';
 import { encoded, encodeMessage } from './encode.ts';
 
 const FILE = new URL('../vectors/hearsay-messages.json', import.meta.url);
@@ -124,6 +126,7 @@ const BYTES: Readonly<Record<string, Uint8Array>> = {
       startedMs: 1.7e12,
     }),
   ),
+  'entry of a list of deaths': encoded((out, at) => writeDeath(out, at, deadBytes('a', 258, 'bc', 0x30))),
   'tag of a sender': senderTag(0x01020304, bytesOf('web-1')),
   'averaging: push': encodeAverage(AVERAGE),
   'coordinate on an ack': encodeCoordinate(COORDINATE),

@@ -1,5 +1,6 @@
 import { MESSAGE, MESSAGES_MAX, NESTING_MAX, REJECT } from '../../wire/constants.ts';
 import { crc32 } from '../../wire/crc.ts';
+import { DEATH_HEADER_BYTES } from '../../wire/death-list.ts';
 import { lzwCompress, lzwDecompress } from '../../wire/lzw.ts';
 import { skipStructs } from '../../wire/stream-body.ts';
 import { checkCount } from '../arenas/header.ts';
@@ -178,6 +179,8 @@ export class JsPacketCodec extends WithSections<PacketCodecSections> implements 
       case MESSAGE.rumor:
       case MESSAGE.layer:
         return this.addData(kind, at + 1, end);
+      case MESSAGE.deaths:
+        return this.addDeaths(at + 1, end);
       case MESSAGE.compound:
         return depth === NESTING_MAX ? REJECT.nestedTooDeep : this.openCompound(at + 1, end, depth + 1);
       case MESSAGE.compress:
@@ -200,7 +203,7 @@ export class JsPacketCodec extends WithSections<PacketCodecSections> implements 
       const length = ((u8[entry] as number) << 8) | (u8[entry + 1] as number);
       if (length > end - part) return REJECT.truncated;
       const code = this.dispatch(part, part + length, depth, true);
-      if (code !== REJECT.none) return code;
+      if (code !== REJECT.none || u8[part] === MESSAGE.deaths) return code;
       part += length;
     }
     return REJECT.none;
@@ -225,21 +228,46 @@ export class JsPacketCodec extends WithSections<PacketCodecSections> implements 
     return this.dispatch(start, start + length, depth, inCompound);
   }
 
-  private addRecord(kind: number, at: number, end: number): number {
-    if (this.recordCount === this.recordLimit) return REJECT.oversized;
-    const record = this.recordsOffset + this.recordCount * RECORD.stride;
-    this.recordCount++;
+  /** Returns the offset of a zeroed record with kind and packet number, or -1 when there is no space. */
+  private newRecord(kind: number): number {
+    if (this.recordCount === this.recordLimit) return -1;
+    const record = this.recordsOffset + this.recordCount++ * RECORD.stride;
     this.u8[record + RECORD.kind] = kind;
     this.u32[(record + RECORD.packet) >>> 2] = this.packet;
-    return this.decoder.decode(kind, at, end, record);
+    return record;
+  }
+
+  private addRecord(kind: number, at: number, end: number): number {
+    const record = this.newRecord(kind);
+    return record < 0 ? REJECT.oversized : this.decoder.decode(kind, at, end, record);
+  }
+
+  /** Reads a list (wire/death-list.ts) into one record of a dead message per entry. */
+  private addDeaths(start: number, end: number): number {
+    const { u8, u32 } = this;
+    for (let at = start; at < end; ) {
+      if (end - at < DEATH_HEADER_BYTES) return REJECT.truncated;
+      const name = at + DEATH_HEADER_BYTES;
+      const from = name + (u8[at + 3] as number);
+      const next = from + (u8[at + 4] as number);
+      if (next > end) return REJECT.truncated;
+      if (from === name || next === from) return REJECT.fieldInvalid;
+      const record = this.newRecord(MESSAGE.dead);
+      if (record < 0) return REJECT.oversized;
+      u32[(record + RECORD.ext) >>> 2] = u8[at] as number;
+      u32[(record + RECORD.number) >>> 2] = ((u8[at + 1] as number) << 8) | (u8[at + 2] as number);
+      u32[(record + RECORD.nameOffset) >>> 2] = name;
+      u32[(record + RECORD.nameLength) >>> 2] = from - name;
+      u32[(record + RECORD.fromOffset) >>> 2] = from;
+      u32[(record + RECORD.fromLength) >>> 2] = next - from;
+      at = next;
+    }
+    return REJECT.none;
   }
 
   private addData(kind: number, at: number, end: number): number {
-    if (this.recordCount === this.recordLimit) return REJECT.oversized;
-    const record = this.recordsOffset + this.recordCount * RECORD.stride;
-    this.recordCount++;
-    this.u8[record + RECORD.kind] = kind;
-    this.u32[(record + RECORD.packet) >>> 2] = this.packet;
+    const record = this.newRecord(kind);
+    if (record < 0) return REJECT.oversized;
     this.u32[(record + RECORD.dataOffset) >>> 2] = at === end ? 0 : at;
     this.u32[(record + RECORD.dataLength) >>> 2] = end - at;
     return REJECT.none;

@@ -215,7 +215,7 @@ export class RingRepair {
   }
 
   #repairList(nowMs: number): void {
-    const { joinBurst, stats, timers, unverified } = this.#context;
+    const { config, joinBurst, stats, timers, unverified } = this.#context;
     const { checks, leaders, outbox } = this.#parts;
     const list = this.#list;
     leaders?.update();
@@ -234,6 +234,8 @@ export class RingRepair {
       checks.isIdle &&
       (joinBurst.phase(nowMs) < BURST.batched || list.ageMs(nowMs) >= LIST_MS);
     const batch = this.#recentChanges(nowMs);
+    // So many changes came as a batch, which the successor's leader may still be releasing.
+    if (batch === undefined && leaders?.hasSlices && list.ageMs(nowMs) < config.ringIntervalMs) return;
     if (mayExchange && (batch === undefined || list.attempts >= PACKET_ATTEMPTS)) this.#exchange(nowMs);
     else if (batch !== undefined && (!batch.isEmpty || list.attempts < PACKET_ATTEMPTS)) {
       const request = encodeHeartbeat(this.#context, this.#peer);

@@ -101,13 +101,19 @@ export class SliceLeaders {
 
   /** The leader of the next slice that has members, -1 = none. */
   nextLeader(): number {
-    const all = this.#allLeaders();
+    // A leader asks at each tick, and checking all leaders would cost a cache miss for each.
+    const isSized = this.#all?.length === 1 << sliceBits(this.#context.scope.memberCount);
+    const known = isSized ? this.#nextOf(this.#all as Leader[]) : undefined;
+    return (known && this.#isStillLed([known]) ? known : this.#nextOf(this.#allLeaders()))?.slot ?? -1;
+  }
+
+  #nextOf(all: readonly Leader[]): Leader | undefined {
     const own = sliceOf(this.#ownRank, 31 - Math.clz32(all.length));
     for (let i = 1; i < all.length; i++) {
-      const { slot } = all[(own + i) % all.length] as Leader;
-      if (slot >= 0) return slot;
+      const leader = all[(own + i) % all.length] as Leader;
+      if (leader.slot >= 0) return leader;
     }
-    return -1;
+    return undefined;
   }
 
   /**

@@ -3,11 +3,14 @@ import { LONG_AGO_MS, OVERLOAD } from '../base/timers.ts';
 import type { Outbox } from '../packets/outbox.ts';
 import type { UpdateBatch } from '../packets/update-batch.ts';
 import type { Context } from '../table/context.ts';
+import type { DeathLists } from './death-lists.ts';
 
 /** The minimum number of deaths that counts as a mass failure, however small the cluster is. */
 export const MASS_DEATHS_MIN = 3;
-/** A batch is complete when it has not grown for this long, ms. */
+/** For a late leader, a batch is complete when it has not grown for this long, ms. */
 const QUIET_MS = 120;
+/** The shortest time between two checks of a held batch, ms. */
+const RECHECK_MS = 20;
 /** A batch that keeps growing is released after this time, ms, or at this size. */
 const HELD_MS_MAX = 10_000;
 const HELD_BYTES_MAX = 48 * 1024;
@@ -23,6 +26,7 @@ const STEP_PACKETS = 48;
 export class SlicePacing {
   readonly #context: Context;
   readonly #outbox: Outbox;
+  readonly #lists: DeathLists;
   readonly #deaths = new RecentCount();
   #deathMs = LONG_AGO_MS;
   /** Any other update ends the wait, because it must neither be delayed nor overtake a death. */
@@ -32,9 +36,10 @@ export class SlicePacing {
   /** The members that have yet to get `#packets`. The last ones come first. */
   #receivers: number[] = [];
 
-  constructor(context: Context, outbox: Outbox) {
+  constructor(context: Context, outbox: Outbox, lists: DeathLists) {
     this.#context = context;
     this.#outbox = outbox;
+    this.#lists = lists;
   }
 
   onQueued(nowMs: number, isDeath: boolean): void {
@@ -46,19 +51,31 @@ export class SlicePacing {
 
   /** Holds the batch, or releases a part. Returns the time until the next step, ms, or 0 if the caller may send. */
   step(nowMs: number, lateMs: number, batch: UpdateBatch, receivers: () => number[]): number {
+    // Until the batch is out, our neighbours lack it, and a repair would send it again.
+    if (this.#heldMs !== undefined || this.#receivers.length > 0) this.#context.timers.noteLateness(OVERLOAD.lateMs);
     if (this.#receivers.length > 0) return this.#release();
     const mayWait = !this.#hasOthers && !batch.isEmpty && batch.bytes < HELD_BYTES_MAX;
     if (mayWait && lateMs >= OVERLOAD.lateMs && this.#deaths.isMany(nowMs, 0, MASS_DEATHS_MIN)) this.#heldMs ??= nowMs;
-    const heldMs = this.#heldMs;
-    const isGrowing = nowMs - this.#deathMs < QUIET_MS + Math.min(2 * lateMs, 500);
-    if (mayWait && isGrowing && nowMs - (heldMs ?? LONG_AGO_MS) < HELD_MS_MAX) return QUIET_MS;
+    const waitMs = mayWait ? this.#waitMs(nowMs, lateMs) : 0;
+    if (waitMs > 0) return waitMs;
+    const wasHeld = this.#heldMs !== undefined;
     this.#heldMs = undefined;
     this.#hasOthers = false;
-    const isBusy = heldMs !== undefined || this.#context.timers.isOverloaded;
-    if (!isBusy || batch.bytes <= this.#outbox.updateCapacity) return 0;
-    this.#packets = batch.encode(this.#outbox);
+    if (!wasHeld && !(this.#context.timers.isOverloaded && batch.bytes > this.#outbox.updateCapacity)) return 0;
+    this.#packets = this.#lists.encode(nowMs, batch);
     this.#receivers = receivers();
     return this.#release();
+  }
+
+  /**
+   * How much longer a held batch waits, ms. A timer that is on time shows that there is CPU to spare, which the release
+   * should use. But the longer the overload has lasted, the less one such timer proves.
+   */
+  #waitMs(nowMs: number, lateMs: number): number {
+    const heldForMs = nowMs - (this.#heldMs ?? LONG_AGO_MS);
+    const patienceMs = Math.min(QUIET_MS, Math.floor(heldForMs / 8));
+    const quietMs = lateMs >= OVERLOAD.lateMs ? QUIET_MS + Math.min(2 * lateMs, 500) : patienceMs;
+    return heldForMs < HELD_MS_MAX && nowMs - this.#deathMs < quietMs ? Math.max(RECHECK_MS, patienceMs) : 0;
   }
 
   #release(): number {

@@ -1,9 +1,11 @@
 import { EXT, STATUS } from '../../wire/constants.ts';
+import type { Sequences } from '../base/sequences.ts';
 import { TIMER } from '../base/timers.ts';
 import type { Outbox } from '../packets/outbox.ts';
 import { UpdateBatch } from '../packets/update-batch.ts';
 import type { Context } from '../table/context.ts';
 import { CatchUp } from './catch-up.ts';
+import { DeathLists } from './death-lists.ts';
 import type { SliceLeaders } from './slice-leaders.ts';
 import { SlicePacing } from './slice-pacing.ts';
 
@@ -40,6 +42,7 @@ type Audience = 'leaders' | 'slice' | 'replicas';
 export class TwoHop {
   readonly #context: Context;
   readonly #outbox: Outbox;
+  readonly #sequences: Sequences;
   readonly #leaders: SliceLeaders;
   readonly #batches: Partial<Record<Audience, UpdateBatch>> = {};
   #pacing: SlicePacing | undefined;
@@ -52,9 +55,10 @@ export class TwoHop {
   #sliceCatchUp: CatchUp | undefined;
   #nextCatchUp: CatchUp | undefined;
 
-  constructor(context: Context, outbox: Outbox, leaders: SliceLeaders) {
+  constructor(context: Context, outbox: Outbox, sequences: Sequences, leaders: SliceLeaders) {
     this.#context = context;
     this.#outbox = outbox;
+    this.#sequences = sequences;
     this.#leaders = leaders;
   }
 
@@ -62,7 +66,7 @@ export class TwoHop {
   add(nowMs: number, audience: Audience, message: Uint8Array, isDeath = false): boolean {
     this.#plan(nowMs);
     if (audience === 'slice') {
-      this.#pacing ??= new SlicePacing(this.#context, this.#outbox);
+      this.#pacing ??= this.#newPacing();
       this.#pacing.onQueued(nowMs, isDeath);
     }
     this.#batches[audience] ??= new UpdateBatch();
@@ -108,10 +112,15 @@ export class TwoHop {
     if (!this.#isWaiting) this.#nextLeader = this.#leaders.nextLeader();
   }
 
-  /** Call this when we have replaced a slice leader that is gone. */
-  takeOver(nowMs: number): void {
+  /** Call this when our slice may have missed recent deaths, as when we have replaced its leader. */
+  resendDeaths(nowMs: number): void {
     this.#sliceCatchUp = new CatchUp(this.#context, nowMs, this.#withNext(this.#leaders.followers()));
     this.#catchUpSlice(nowMs);
+  }
+
+  #newPacing(): SlicePacing {
+    const lists = new DeathLists(this.#context, this.#outbox, this.#sequences, (nowMs) => this.resendDeaths(nowMs));
+    return new SlicePacing(this.#context, this.#outbox, lists);
   }
 
   #plan(nowMs: number): void {
@@ -130,7 +139,7 @@ export class TwoHop {
     if (!this.#leaders.isLeader) timers.prioritize(ms);
   }
 
-  /** Queues the recent deaths for our slice, if we have just become its leader. */
+  /** Queues the recent deaths for our slice, after resendDeaths(). */
   #catchUpSlice(nowMs: number): void {
     if (this.#sliceCatchUp === undefined) return;
     this.#batches.slice ??= new UpdateBatch();

@@ -95,6 +95,7 @@ export class Dissemination {
   forwardDeaths(slots: Int32Array): boolean {
     const { members, scope, timers } = this.#context;
     if (scope.isRelay || this.#urgent.route(timers.nowMs, URGENCY.gonePassedOn, 0) !== 0) return false;
+    // route() also counts the deaths, which forwardEntry() would have done.
     this.#urgent.route(timers.nowMs, URGENCY.gonePassedOn, slots.length);
     for (let i = 0; i < slots.length && !this.#queue.isEmpty; i++) this.#queue.drop(members.nameId(slots[i] as number));
     return true;

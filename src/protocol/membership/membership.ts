@@ -343,11 +343,11 @@ export class Membership {
   #nextInRound(nowMs: number): number {
     const { config, kernels, members, suspicionLog, updateMemory } = this.#context;
     const keptMs = Math.max(config.gossipToTheDeadMs, config.keepGoneMs);
-    if (hasGoneMembers(kernels.table)) {
+    const isProbed = (slot: number): boolean => !members.isSelf(slot) && !isGone(members.status(slot));
+    if (hasGoneMembers(kernels.table) && mayReap(kernels.table, isProbed)) {
       suspicionLog.keepNames();
       updateMemory.keepNames();
-      if (mayReap(kernels.table, (slot) => !members.isSelf(slot) && !isGone(members.status(slot))))
-        this.ended.remember(nowMs - keptMs);
+      this.ended.remember(nowMs - keptMs);
     }
     return kernels.table.nextProbe(nowMs, keptMs);
   }

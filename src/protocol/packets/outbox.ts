@@ -97,9 +97,12 @@ export class Outbox {
     this.top = end;
   }
 
-  /** Encodes a message as a packet of its own, without piggybacked updates. */
-  encoded(message: Uint8Array, hasCrc = false): Uint8Array {
-    return this.#envelope.encode(message, hasCrc);
+  /**
+   * Encodes a message as a packet of its own, without piggybacked updates. With `isChecked`, the receiver can detect
+   * damage: by the authentication tag, or else by a CRC.
+   */
+  encoded(message: Uint8Array, isChecked = false): Uint8Array {
+    return this.#envelope.encode(message, isChecked && !this.#envelope.isEncrypting);
   }
 
   /** The bytes available for updates in a gossip packet, after the compound header and the packet's overhead. */

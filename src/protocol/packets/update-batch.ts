@@ -18,6 +18,10 @@ export class UpdateBatch {
     return this.#parts.length === 0;
   }
 
+  get messages(): readonly Uint8Array[] {
+    return this.#parts;
+  }
+
   get bytes(): number {
     return this.#bytes;
   }
@@ -52,7 +56,7 @@ export class UpdateBatch {
         outbox.commitToAll(end, slots, SEND.crc);
         packets += slots.length;
       });
-    this.#clear();
+    this.clear();
     return packets;
   }
 
@@ -62,7 +66,7 @@ export class UpdateBatch {
     this.#pack(outbox, (end) =>
       datagrams.push(new Uint8Array(outbox.encoded(outbox.bytes.subarray(outbox.top, end), true))),
     );
-    this.#clear();
+    this.clear();
     return datagrams;
   }
 
@@ -83,7 +87,7 @@ export class UpdateBatch {
     }
   }
 
-  #clear(): void {
+  clear(): void {
     this.#bytes = 0;
     this.#parts.length = 0;
   }
