@@ -10,20 +10,19 @@ import { fence, Terminals } from './terminals.mjs';
 const PAGE = 'docs/agent.md';
 
 /**
- * The settings whose flag is their name in kebab case, and a row for each of the others. `--help` describes those
+ * A row for each setting that SIGHUP reloads, or whose flag is not its name in kebab case. `--help` describes those
  * with a flag. The argument is the module src/agent/settings/table.ts.
  */
 export function settingsTable({ allSettings, flagOf }) {
-  const regular = [];
   const rows = [];
   for (const [name, { help, isLive, isFileOnly }] of allSettings()) {
     const label = `\`${name}\`${isLive ? ' ⟳' : ''}`;
     const flag = flagOf(name);
-    if (flag === `--${name.replace(/[A-Z]/g, '-$&').toLowerCase()}`) regular.push(label);
-    else if (flag) rows.push(`| ${label} | \`${flag}\` |`);
+    if (flag === `--${name.replace(/[A-Z]/g, '-$&').toLowerCase()}` && !isLive) continue;
+    if (flag) rows.push(`| ${label} | \`${flag}\` |`);
     else rows.push(`| ${label} | none${isFileOnly ? ', files only' : ''}: ${help} |`);
   }
-  return [`These settings follow the rule: ${regular.join(', ')}.`, '', '| exception | flag |', '|---|---|', ...rows];
+  return ['| setting | flag |', '|---|---|', ...rows];
 }
 
 async function start() {

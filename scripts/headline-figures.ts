@@ -23,7 +23,7 @@ export function headlineFigures(page: string): string[] {
   const silent = (killed: string): string[] => {
     const [ours, , theirs] = cells('detection', killed);
     return [
-      `silent failure of ${killed} load test nodes, p99`,
+      `time to detect ${killed} members failing, p99`,
       ms(ours),
       theirs === 'not run' ? '' : memberlist(ms(theirs)),
     ];

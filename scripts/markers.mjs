@@ -53,6 +53,5 @@ export function originLine(command) {
 
 /** The same with the machine and its load. */
 export function methodLine(command) {
-  const load = `Load ${loadBefore?.toFixed(1)} before and ${loadavg()[0]?.toFixed(1)} with the benchmark`;
-  return `${MACHINE}. ${load}. ${originLine(command)}`;
+  return `${MACHINE}. Load ${loadBefore?.toFixed(1)}. ${originLine(command)}`;
 }

@@ -158,9 +158,9 @@ const lines = [
   `| CPU time to form the cluster, with up to ${rate} starts per second | ${formingSeconds} s |`,
   `| from the last start until all list all | ${allListed.toLocaleString('en')} ms |`,
   `| a new member's instance is listed everywhere, median / worst of ${ROUNDS} | ${medianAndWorst(listedMs)} |`,
-  `| a frozen member's instance is gone everywhere${slowdown > 1 ? `, with timers ${slowdown} times slower` : ''}, median / worst of ${ROUNDS} | ${medianAndWorst(goneMs)} |`,
+  `| a paused member's instance is gone everywhere${slowdown > 1 ? `, with timers ${slowdown} times slower` : ''}, median / worst of ${ROUNDS} | ${medianAndWorst(goneMs)} |`,
   '',
-  `Full members with \`thread: 'inline'\` in ${hosts.length} processes${memory}; false dead declarations: ${falseDeaths}. The last member has its own process and default options. ${methodLine(`make services ARGS="--instances ${instances}"`)}`,
+  `The members ran in ${hosts.length} processes${memory}, and made ${falseDeaths} false dead declarations. ${methodLine(`make services ARGS="--instances ${instances}"`)}`,
 ];
 console.log(lines.join('\n'));
 if (write) writeBetween('docs/performance.md', 'founding-sockets', lines);

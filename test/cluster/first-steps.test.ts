@@ -69,6 +69,22 @@ it("the README's caller reaches the README's service", async () => {
   expect(caller.output).toMatch(/^hello from \S+\n/);
 });
 
+it("the README's processes hear each other in a room", async () => {
+  folder.write('room.mjs', programsOf('README.md')['room.mjs'] as string);
+  const both = [folder.node(['room.mjs']), folder.node(['room.mjs'])];
+  await Promise.all(both.map((program) => program.until(' says hello\n')));
+  expect(new Set(both.map(({ output }) => /^(\S+) says/m.exec(output)?.[1])).size).toBe(2);
+});
+
+it("the README's flag changes in the process that runs already", async () => {
+  folder.write('flags.mjs', programsOf('README.md')['flags.mjs'] as string);
+  const first = folder.node(['flags.mjs']);
+  await first.until('theme is light\n');
+  folder.node(['flags.mjs', 'dark']);
+  await first.until('theme is dark\n');
+  expect(first.output).toBe('theme is light\ntheme is dark\n');
+});
+
 it("the README's counter goes on when the process that holds it is stopped", async () => {
   folder.write('count.mjs', programsOf('README.md')['count.mjs'] as string);
   const counts = ({ output }: { readonly output: string }) => (output.match(/(?<=visits: )\d+/g) ?? []).map(Number);

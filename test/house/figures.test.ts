@@ -14,7 +14,7 @@ test('a new measurement changes the headline figure, and a missing row is an err
   const row = /^\| 1 of 1,000 \|.*/m;
   const measured = page.replace(row, '| 1 of 1,000 | 1,111 / 2,222 | 333 | 4,444 | 0 | 1 GiB |');
   expect(headlineFigures(measured)).toContain(
-    '| silent failure of 1 of 1,000 load test nodes, p99 | 1,111 ms | memberlist: 4,444 ms |',
+    '| time to detect 1 of 1,000 members failing, p99 | 1,111 ms | memberlist: 4,444 ms |',
   );
   expect(() => headlineFigures(page.replace(row, ''))).toThrow('1 of 1,000');
 });
