@@ -61,7 +61,7 @@ export class MapPair implements VersusSubject {
   run(): void {
     this.#bytes = 0;
     const [opener, acceptor] = this.#sides as [Exchanges, Exchanges];
-    opener.begin(0, 'other', CHECKSUM_FIRST, 'pushPull', this.#writes);
+    opener.begin(0, 'other', { strategy: CHECKSUM_FIRST, mode: 'pushPull', salt: this.#writes });
     for (let before = -1; before !== this.#bytes; ) {
       before = this.#bytes;
       while (opener.work(0)) {}

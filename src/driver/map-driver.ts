@@ -49,9 +49,16 @@ export class MapDriver {
       wallMs: () => port.clock.wallMs(),
       wake: () => this.#wake(),
       remote: (from, body) => this.onRemote?.(from, body) === true,
-      metWriter: (name, openedMs) => this.#peers.noteWriter(name, openedMs),
+      metWriter: (name, openedMs) => {
+        this.#peers.noteWriter(name, openedMs);
+        this.#wake();
+      },
     });
     this.#peers = new PeerTracker(port, this.#replicator.peers);
+  }
+
+  get node(): string {
+    return this.#port.node;
   }
 
   /**
@@ -86,8 +93,6 @@ export class MapDriver {
 
   /** Receives a map replication message from another member. */
   receive(from: string, bytes: Uint8Array): void {
-    // Schedule the next turn before receive(), which calls the program's listeners and so may throw.
-    this.#wake();
     this.#replicator.receive(this.#now(), from, bytes);
   }
 

@@ -53,7 +53,7 @@ export class Counter extends Part {
   /** The sum of all additions that have reached this node. */
   get value(): number {
     let value = 0;
-    for (const slot of this.store.group(KEY_SPACE.counter, this.name)) {
+    for (const slot of this.store.values(KEY_SPACE.counter, this.name)) {
       const { up, down } = readSums(this.store.valueAt(slot)?.payload ?? NO_BYTES);
       value += up - down;
     }
@@ -105,7 +105,7 @@ export class MapSet extends Part {
   /** All elements, as copies. */
   values(): Uint8Array[] {
     const found = new Map<string, Uint8Array>();
-    for (const slot of this.store.group(KEY_SPACE.set, this.name)) {
+    for (const slot of this.store.values(KEY_SPACE.set, this.name)) {
       const element = this.#elementAt(slot);
       if (element) found.set(latin1(element), element.slice());
     }
@@ -119,7 +119,7 @@ export class MapSet extends Part {
 
   /** Number of elements. */
   get size(): number {
-    return this.values().length;
+    return this.store.elements(this.name);
   }
 
   /** @internal Extracts the set element from the `rest` part of a record's key. */
@@ -128,7 +128,7 @@ export class MapSet extends Part {
   }
 
   #elementAt(slot: number): Uint8Array | undefined {
-    if (this.store.valueAt(slot) === undefined) return undefined;
+    if (!this.store.hasValueAt(slot)) return undefined;
     return parseElement((parseKey(this.store.table.read(slot).key) as RecordKey).rest)?.element;
   }
 

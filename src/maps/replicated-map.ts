@@ -1,8 +1,9 @@
-import { bytesOf, jsonIn, textOf } from '../util/bytes.ts';
+import { bytesEqual, bytesOf, jsonIn, textOf } from '../util/bytes.ts';
 import { HearsayError } from '../util/errors.ts';
 import { AS_IS, MS, readOptions } from '../util/options.ts';
 import { type MapChange, MapChanges } from './changes.ts';
 import { Counter, MapSet, MultiRegister } from './crdts.ts';
+import { KeyCache } from './reads/key-cache.ts';
 import type { StateEntry } from './reconcile/port.ts';
 import type { ExchangeReport } from './replication/exchanges.ts';
 import type { Synced } from './replication/initial-sync.ts';
@@ -10,7 +11,8 @@ import type { Replica } from './replication/replica.ts';
 import type { ReplicaStats } from './replication/replica-stats.ts';
 import { checkLength, type MapLimits } from './store/limits.ts';
 import type { MapStore } from './store/map-store.ts';
-import { groupKey, KEY_SPACE, nodeOf, parseKey, recordKey, type Space } from './store/record.ts';
+import { groupKey, KEY_SPACE, nodeOf, parseKey, payloadIn, recordKey, type Space } from './store/record.ts';
+import { KIND } from './store/record-table.ts';
 import { type RestoredSnapshot, restoreSnapshot, snapshotChunks } from './store/snapshot.ts';
 import type { StoreConflict, StoreStats } from './store/store-types.ts';
 
@@ -122,6 +124,7 @@ export class ReplicatedMap {
   /** @internal The queue of changes for listeners. Only the replicator uses it. */
   readonly changes: MapChanges;
   readonly #store: MapStore;
+  readonly #cache: KeyCache;
   readonly #replica: Replica;
   readonly #node: MapNode;
   /** The handlers, each with a function that says whether it is listening. */
@@ -133,6 +136,7 @@ export class ReplicatedMap {
   constructor(name: string, store: MapStore, replica: Replica, node: MapNode) {
     this.name = name;
     this.#store = store;
+    this.#cache = new KeyCache(store);
     this.#replica = replica;
     this.#node = node;
     this.changes = new MapChanges(store, (change) => {
@@ -142,16 +146,16 @@ export class ReplicatedMap {
 
   /** A copy of the value; undefined when there is none. */
   get(key: string): Uint8Array | undefined {
-    return this.#get(KEY_SPACE.shared, NO_GROUP, key);
+    return this.#cache.view(key)?.slice();
   }
 
   /** The value parsed as JSON; undefined when there is none. Throws SyntaxError when it is not JSON. */
   getJson(key: string): unknown {
-    return parsed(this.get(key), this.name, key);
+    return parsed(this.#cache.text(key), this.name, key);
   }
 
   has(key: string): boolean {
-    return this.#store.get(recordKey(KEY_SPACE.shared, NO_GROUP, bytesOf(key))) !== undefined;
+    return this.#cache.has(key);
   }
 
   /** Writes a value: bytes, or text as UTF-8. Throws ERR_MAP_LIMIT and ERR_MAP_CLOSED. */
@@ -169,23 +173,32 @@ export class ReplicatedMap {
   }
 
   /**
+   * @internal delete() for a request that may be repeated, here or at another replica. The tombstone of a value keeps
+   * the request's token, so the repetition returns true as well.
+   */
+  deleteFor(token: Uint8Array, key: string): boolean {
+    this.#assertOpen();
+    const whole = recordKey(KEY_SPACE.shared, NO_GROUP, bytesOf(key));
+    const held = this.record(whole);
+    const isRepeated = held?.kind === KIND.tombstone && bytesEqual(payloadIn(held.value), token);
+    if (!isRepeated && !this.has(key)) return this.delete(key);
+    this.#store.remove([whole], token);
+    return true;
+  }
+
+  /**
    * Keys and copies of their values, optionally only keys that begin with `prefix`, in no special order.
    * Changes during the iteration may be missing.
    */
   entries(options: { readonly prefix?: string | undefined } = {}): IterableIterator<[key: string, value: Uint8Array]> {
     const { prefix = '' } = readOptions('map.entries()', options, { prefix: AS_IS });
-    return this.#entries(prefix);
+    return this.#entries(String(prefix));
   }
 
   *#entries(prefix: string): IterableIterator<[key: string, value: Uint8Array]> {
     const store = this.#store;
-    for (const slot of store.all()) {
-      const key = store.table.read(slot).key;
-      if (key[0] !== KEY_SPACE.shared) continue;
-      const text = textOf(key.subarray(1));
-      const value = text.startsWith(prefix) ? store.valueAt(slot) : undefined;
-      if (value) yield [text, value.payload.slice()];
-    }
+    for (const { text, slot } of store.keys.withPrefix(prefix))
+      if (store.hasValueAt(slot)) yield [text, payloadIn(store.table.value(slot)).slice()];
   }
 
   /**
@@ -194,10 +207,10 @@ export class ReplicatedMap {
    */
   *records(): IterableIterator<MapRecord> {
     const store = this.#store;
-    for (const slot of store.all()) {
+    for (const slot of store.keys.values) {
       const { key, writer, timeMs } = store.table.read(slot);
       const { space, group, rest } = parseKey(key) ?? {};
-      const value = space === KEY_SPACE.shared || space === KEY_SPACE.own ? store.valueAt(slot) : undefined;
+      const value = store.valueAt(slot);
       if (!value || !group || !rest) continue;
       const name = space === KEY_SPACE.own ? `${textOf(group)}/${textOf(rest)}` : textOf(rest);
       yield { key: name, value: value.payload, by: nodeOf(writer), at: timeMs };
@@ -206,18 +219,16 @@ export class ReplicatedMap {
 
   keys(options: { readonly prefix?: string | undefined } = {}): IterableIterator<string> {
     const { prefix = '' } = readOptions('map.keys()', options, { prefix: AS_IS });
-    return this.#keys(prefix);
+    return this.#keys(String(prefix));
   }
 
   *#keys(prefix: string): IterableIterator<string> {
-    for (const [key] of this.#entries(prefix)) yield key;
+    for (const { text, slot } of this.#store.keys.withPrefix(prefix)) if (this.#store.hasValueAt(slot)) yield text;
   }
 
-  /** Number of keys. They are counted at each call. */
+  /** Number of keys. */
   get size(): number {
-    let size = 0;
-    for (const _ of this.entries()) size++;
-    return size;
+    return this.#store.keys.size(this.#store.wallMs);
   }
 
   /**
@@ -225,8 +236,8 @@ export class ReplicatedMap {
    * `ownerTtlMs` after the node is gone.
    */
   readonly own = {
-    get: (key: string): Uint8Array | undefined => this.#get(KEY_SPACE.own, this.#nodeBytes, key),
-    getJson: (key: string): unknown => parsed(this.own.get(key), this.name, key),
+    get: (key: string): Uint8Array | undefined => this.#view(this.#nodeBytes, key)?.slice(),
+    getJson: (key: string): unknown => parsed(this.#view(this.#nodeBytes, key), this.name, key),
     set: (key: string, value: Uint8Array | string, options: SetOptions = {}): void =>
       this.#set(KEY_SPACE.own, this.#nodeBytes, key, value, options),
     setJson: (key: string, value: unknown, options: SetOptions = {}): void => this.own.set(key, jsonOf(value), options),
@@ -240,13 +251,15 @@ export class ReplicatedMap {
     const store = this.#store;
     return {
       owner,
-      get: (key) => this.#get(KEY_SPACE.own, group, key),
-      getJson: (key) => parsed(this.#get(KEY_SPACE.own, group, key), this.name, key),
+      get: (key) => this.#view(group, key)?.slice(),
+      getJson: (key) => parsed(this.#view(group, key), this.name, key),
       *entries() {
-        for (const slot of [...store.group(KEY_SPACE.own, group)]) {
-          const value = store.table.has(slot) ? store.valueAt(slot) : undefined;
+        for (const slot of [...store.values(KEY_SPACE.own, group)]) {
+          const value = store.valueAt(slot);
           const key = value && parseKey(store.table.read(slot).key);
-          if (value && key) yield [textOf(key.rest), value.payload.slice()];
+          // The slot may have been reused during the iteration.
+          if (value && key?.space === KEY_SPACE.own && bytesEqual(key.group, group))
+            yield [textOf(key.rest), value.payload.slice()];
         }
       },
     };
@@ -254,7 +267,11 @@ export class ReplicatedMap {
 
   /** Nodes with records in their namespace. */
   owners(): string[] {
-    return [...this.#store.owners()].filter((name) => !this.of(name).entries().next().done);
+    const store = this.#store;
+    return [...store.owners()].filter((name) => {
+      for (const slot of store.values(KEY_SPACE.own, bytesOf(name))) if (store.hasValueAt(slot)) return true;
+      return false;
+    });
   }
 
   /** A counter to which all nodes add (PN-counter). */
@@ -452,8 +469,8 @@ export class ReplicatedMap {
     return keyBytesOf('name', name, this.#store.limits.keyBytes);
   }
 
-  #get(space: Space, group: Uint8Array, key: string): Uint8Array | undefined {
-    return this.#store.get(recordKey(space, group, bytesOf(key)))?.payload.slice();
+  #view(owner: Uint8Array, key: string): Uint8Array | undefined {
+    return this.#store.get(recordKey(KEY_SPACE.own, owner, bytesOf(key)))?.payload;
   }
 
   #set(space: Space, group: Uint8Array, key: string, value: Uint8Array | string, options: SetOptions): void {
@@ -469,7 +486,7 @@ export class ReplicatedMap {
         `ttlMs: expected a whole number from 0 to ${TTL_MAX_MS}, got ${String(ttlMs)}`,
       );
     }
-    const bytes = typeof value === 'string' ? bytesOf(value) : value;
+    const bytes = typeof value === 'string' ? borrowedBytesOf(value) : value;
     this.#store.write(recordKey(space, group, keyBytes), bytes, ttlMs === 0 ? 0 : this.#store.wallMs + ttlMs);
   }
 
@@ -504,9 +521,18 @@ function keyBytesOf(field: string, key: string, bytesMax: number): Uint8Array {
   throw new HearsayError('ERR_ARGUMENT_INVALID', problem);
 }
 
-function parsed(value: Uint8Array | undefined, map: string, key: string): unknown {
+const encoder = new TextEncoder();
+const scratch = new Uint8Array(16_384);
+
+/** Like bytesOf(), but the result is valid only until the next call. A new buffer would cost more than the encoding. */
+function borrowedBytesOf(text: string): Uint8Array {
+  if (3 * text.length > scratch.length) return bytesOf(text);
+  return scratch.subarray(0, encoder.encodeInto(text, scratch).written);
+}
+
+function parsed(value: Uint8Array | string | undefined, map: string, key: string): unknown {
   try {
-    return value && jsonIn(value);
+    return value === undefined ? undefined : jsonIn(value);
   } catch (cause) {
     throw new SyntaxError(`map ${JSON.stringify(map)}: the value of ${JSON.stringify(key)} is not JSON`, { cause });
   }

@@ -12,9 +12,8 @@ import { type MapOptions, type ResolvedMapOptions, resolveMapOptions } from './m
 import { ParkedMaps } from './parked-maps.ts';
 import { recurringText } from './recurring-text.ts';
 import { ReplicatedMap } from './replicated-map.ts';
-import { isLaterKind, RECORDS, UNKNOWN_MAP, unknownMap } from './replication/body.ts';
+import { BODY, isLaterKind, RECORDS } from './replication/body.ts';
 import { ClusterClock } from './replication/cluster-clock.ts';
-import { ExchangeGate } from './replication/exchange-gate.ts';
 import type { HandoverOutcome } from './replication/handover.ts';
 import {
   DIRECTORY,
@@ -26,9 +25,12 @@ import {
   RESERVED_MAPS,
   SERVICES_MAP,
 } from './replication/map-directory.ts';
+import { PeerGate } from './replication/peer-gate.ts';
 import { isReachable, type Peer } from './replication/peers.ts';
-import { type PeerChange, Replica, type ReplicaNode } from './replication/replica.ts';
+import { PushWindow } from './replication/push-window.ts';
+import { type PeerChange, Replica, type ReplicaNode, type Sent } from './replication/replica.ts';
 import type { Announced } from './replication/replica-peers.ts';
+import { SendBudget } from './replication/send-budget.ts';
 import { checkLimits, type MapLimits } from './store/limits.ts';
 import { MapStore } from './store/map-store.ts';
 import { generationOf, nodeOf } from './store/record.ts';
@@ -37,7 +39,12 @@ import { generationOf, nodeOf } from './store/record.ts';
 const MAP_NAME_BYTES_MAX = 255;
 /** Maximum number of maps that one call of tick() or work() serves, so that a burst cannot block the program. */
 const MAPS_PER_TURN = 32;
+/** Maximum number of exchanges that the maps of a node open with one member at once, of their own accord. */
+const RUNNING_MAX = 32;
+/** The engine gets a map's checksum at most this often, ms, because each report wakes its thread. */
+const CHECKSUM_MS = 50;
 const HOLDERS_CACHED = 256;
+const NO_BODY = new Uint8Array(0);
 /** The maps that most members have. Their routine exchanges are left to the ring (ReplicaOptions.reliesOnRing). */
 const BUILT_IN_MAPS: readonly string[] = [DIRECTORY, SERVICES_MAP, 'hearsay.shards'];
 
@@ -108,6 +115,8 @@ interface OpenMap {
   readonly prefix: Uint8Array;
   /** The map's checksum as last reported to the gossip engine, which sends it with its heartbeats. */
   checksum?: number;
+  /** When the next checksum may be reported. */
+  checksumMs: number;
   /** Set while the node waits for this map's handover in order to leave. */
   handedOver?: (() => void) | undefined;
 }
@@ -131,7 +140,7 @@ export class Replicator {
   #mayResume = false;
   readonly #outgoing = new Fifo<StateMessage>();
   /** Outgoing messages that await a call of sent(), by message id. Each entry names the replica to notify. */
-  readonly #tickets = new Map<number, { readonly open: OpenMap; readonly ticket: number }>();
+  readonly #tickets = new Map<number, { readonly open: OpenMap; readonly sent: Sent }>();
   readonly #clock: ClusterClock;
   /** The internal map that records which member has which maps. It is opened together with the first map. */
   #directory: MapDirectory | undefined;
@@ -139,7 +148,9 @@ export class Replicator {
   #needsDirectory = false;
   /** The results of holdersOf(), which are valid until a peer or an announcement changes. */
   readonly #holders = new BoundedMap<string, Holders>(HOLDERS_CACHED);
-  readonly #gate = new ExchangeGate();
+  readonly #gate = new PeerGate(RUNNING_MAX);
+  readonly #pushWindow = new PushWindow();
+  readonly #budget = new SendBudget();
   #lastId = 0;
   #isClosed = false;
   /** True once any peer exchanges map checksums with us in ring heartbeats (`Peer.isRepaired`). */
@@ -265,8 +276,9 @@ export class Replicator {
       stored: (slot, entry, origin) => {
         const isLocal = origin === 'written';
         const arrival = typeof origin === 'object' ? origin : undefined;
-        replica.spreader.add(slot, isLocal, arrival);
-        wake();
+        replica.spreader.add(slot, isLocal, arrival, entry);
+        // The message or the exchange that brings a record sees to the map's next turn.
+        if (!arrival) wake();
         if (!isLocal) replica.noteRecord(arrival?.nowMs ?? now(), entry, arrival);
         if (!isLocal && entry.sequence === 1) this.#noteWriter(entry.writer);
         map.observer?.(entry, isLocal);
@@ -281,12 +293,20 @@ export class Replicator {
     const replica: Replica = new Replica(
       nowMs,
       store,
-      { clock: this.#clock, peers: this.#peers, announced, slowdownMax, admit },
+      {
+        clock: this.#clock,
+        peers: this.#peers,
+        announced,
+        slowdownMax,
+        admit,
+        pushWindow: this.#pushWindow,
+        budget: this.#budget,
+      },
       { ...options, reliesOnRing },
       // A map that is opened again must not repeat the ids of its exchanges, which the other members remember.
       new Prng(((this.#options.seed ^ hash(seed)) + this.#closes) >>> 0),
-      (peers, kind, body, isReliable, ticket, isDense) => {
-        const id = ticket === 0 ? 0 : this.#idOf(open, ticket);
+      (peers, kind, body, isReliable, sent, isDense) => {
+        const id = sent ? this.#idOf(open, sent) : 0;
         const bytes = messageOf(prefix, kind, body);
         for (const to of peers) this.#push({ to, bytes, isReliable, isDense, id });
       },
@@ -298,7 +318,7 @@ export class Replicator {
       mergeRefused: (key, { message }) =>
         valueRefused?.(name, `the merged value of ${JSON.stringify(key)}: ${message}`),
     });
-    const open: OpenMap = { map, replica, prefix };
+    const open: OpenMap = { map, replica, prefix, checksumMs: nowMs };
     return this.#add(nowMs, open);
   }
 
@@ -403,7 +423,7 @@ export class Replicator {
       changes.push([peer, this.#peers.get(name)]);
       if (peer.isAbsent) this.#peers.delete(name);
       else this.#peers.set(name, peer);
-      if (!isReachable(peer)) this.#gate.forgetPeer(name);
+      if (!isReachable(peer)) for (const gate of [this.#gate, this.#pushWindow]) gate.forgetPeer(name);
       this.#clock.notePeer(name, isReachable(peer));
     }
     for (const { replica } of this.#touchAll()) replica.notePeers(nowMs, changes);
@@ -412,9 +432,10 @@ export class Replicator {
   /** Handles a message from a member. */
   receive(nowMs: number, from: string, message: Uint8Array): void {
     const body = message.subarray(2);
+    if (message[0] !== 0 || message[1] !== NOTE.records) this.#options.wake();
     if (from === '' || message[0] !== 0) this.#receiveForMap(nowMs, from, message);
     else if (message[1] === NOTE.map) this.#receiveForMap(nowMs, from, body);
-    else if (message[1] === NOTE.records) this.#receiveForMap(nowMs, from, asBody(body.subarray(1)));
+    else if (message[1] === NOTE.records) this.#receiveForMap(nowMs, from, body.subarray(1), RECORDS);
     else if (message[1] === NOTE.clockAnswer) this.#clock.hear(nowMs, from, body);
     else if (message[1] === NOTE.clockRequest) {
       const answer = this.#clock.answer(nowMs, body);
@@ -427,7 +448,7 @@ export class Replicator {
     const peer = this.#peers.get(name);
     // The engine also knows no layers of a member that has just ended or restarted, whatever its release.
     if (!peer?.isLive || peer.announces) return;
-    for (const { replica } of this.#touchAll()) replica.receive(nowMs, name, UNKNOWN_MAP);
+    for (const { replica } of this.#touchAll()) replica.receive(nowMs, name, BODY.unknown, NO_BODY);
     this.#options.cannotShare?.(name);
   }
 
@@ -440,27 +461,31 @@ export class Replicator {
     }
   }
 
-  #receiveForMap(nowMs: number, from: string, message: Uint8Array): void {
+  /** The message's kind follows the map's name, unless its note implies it. */
+  #receiveForMap(nowMs: number, from: string, message: Uint8Array, impliedKind?: number): void {
     // Drop the message while our clock may be wrong and is being checked against other members. A later exchange brings
     // its records again. If we applied it now, an incoming record could lose against one of ours that has a wrong
     // timestamp. We would then count the incoming record as seen, and nobody would send it to us again.
     if (this.#clock.awaitsVote(nowMs)) return;
     const length = message[0] ?? 0;
-    if (from === '' || length === 0 || message.length < length + 2) {
+    const bodyAt = length + (impliedKind === undefined ? 2 : 1);
+    if (from === '' || length === 0 || message.length < bodyAt) {
       this.stats.refused++;
       return;
     }
-    const body = message.subarray(1 + length);
+    const kind = impliedKind ?? (message[1 + length] as number);
+    const body = message.subarray(bodyAt);
     const open = this.#maps.get(recurringText(message, 1, 1 + length));
     if (open) {
-      this.#touch(open).replica.receive(nowMs, from, body);
+      // Records need no turn of their own when one is about to report the checksum anyway.
+      if (kind !== RECORDS || this.#checksumDueMs(open) > nowMs + CHECKSUM_MS) this.#touch(open);
+      open.replica.receive(nowMs, from, kind, body);
       open.map.changes.deliver();
       return;
     }
     this.stats.unknownMaps++;
-    const answer = unknownMap(body);
-    if (!answer) return;
-    const bytes = concatBytes([message.subarray(0, 1 + length), answer]);
+    if (kind === BODY.unknown) return;
+    const bytes = messageOf(message.subarray(0, 1 + length), BODY.unknown, NO_BODY);
     this.#push({ to: from, bytes, isReliable: false, isDense: false, id: 0 });
   }
 
@@ -468,7 +493,8 @@ export class Replicator {
   sent(nowMs: number, id: number, isWritten: boolean): void {
     const entry = this.#tickets.get(id);
     this.#tickets.delete(id);
-    if (entry) this.#touch(entry.open).replica.sent(nowMs, entry.ticket, isWritten);
+    if (entry) this.#touch(entry.open);
+    entry?.sent(nowMs, isWritten);
   }
 
   /** When to call tick(); undefined without maps. */
@@ -478,8 +504,12 @@ export class Replicator {
   }
 
   #schedule(): void {
-    for (const open of this.#unscheduled) this.#due.set(open, open.replica.dueMs);
+    for (const open of this.#unscheduled) this.#due.set(open, Math.min(open.replica.dueMs, this.#checksumDueMs(open)));
     this.#unscheduled.clear();
+  }
+
+  #checksumDueMs({ replica, checksum, checksumMs }: OpenMap): number {
+    return this.#hasRing && replica.checksum !== checksum ? checksumMs : Number.POSITIVE_INFINITY;
   }
 
   tick(nowMs: number): void {
@@ -533,7 +563,8 @@ export class Replicator {
     const hasMore = replica.work(nowMs);
     this.#active.delete(open);
     if (hasMore) this.#touch(open);
-    if (this.#hasRing && this.#holds(open) && replica.checksum !== open.checksum) {
+    if (this.#holds(open) && nowMs >= this.#checksumDueMs(open)) {
+      open.checksumMs = nowMs + CHECKSUM_MS;
       open.checksum = replica.checksum;
       this.#setChecksum(prefix, open.checksum);
     }
@@ -589,8 +620,8 @@ export class Replicator {
     if (!this.#peers.has(node)) this.#options.metWriter?.(node, generationOf(writer));
   }
 
-  #idOf(open: OpenMap, ticket: number): number {
-    this.#tickets.set(++this.#lastId, { open, ticket });
+  #idOf(open: OpenMap, sent: Sent): number {
+    this.#tickets.set(++this.#lastId, { open, sent });
     return this.#lastId;
   }
 
@@ -619,15 +650,6 @@ function messageOf(prefix: Uint8Array, kind: number, body: Uint8Array): Uint8Arr
   if (kind === RECORDS) return concatBytes([Uint8Array.of(0, NOTE.records, 0), prefix, body]);
   const parts = [prefix, Uint8Array.of(kind), body];
   return concatBytes(isLaterKind(kind) ? [Uint8Array.of(0, NOTE.map), ...parts] : parts);
-}
-
-/**
- * Converts the body of a NOTE.records message to the ordinary format of map messages, by inserting the kind byte
- * RECORDS between the map's name and the records.
- */
-function asBody(note: Uint8Array): Uint8Array {
-  const end = 1 + (note[0] ?? 0);
-  return concatBytes([note.subarray(0, end), Uint8Array.of(RECORDS), note.subarray(end)]);
 }
 
 /**

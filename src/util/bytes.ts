@@ -16,8 +16,9 @@ export function textOf(bytes: Uint8Array): string {
 }
 
 /** Parses a value that a user has stored, possibly from a file with a byte order mark. Throws a SyntaxError. */
-export function jsonIn(bytes: Uint8Array): unknown {
-  return JSON.parse(textOf(bytes).replace(/^\ufeff/, ''));
+export function jsonIn(value: Uint8Array | string): unknown {
+  const text = typeof value === 'string' ? value : textOf(value);
+  return JSON.parse(text.charCodeAt(0) === 0xfeff ? text.slice(1) : text);
 }
 
 /**

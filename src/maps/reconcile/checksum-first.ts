@@ -86,6 +86,7 @@ export class ChecksumFirstConversation implements Conversation {
   #isOver = false;
   #hasBegun = false;
   #isForeign = false;
+  #lacking = 0;
   /** The acceptor's opening message of the full comparison, set aside while versions are compared first. */
   #kept: Uint8Array | undefined;
 
@@ -105,6 +106,10 @@ export class ChecksumFirstConversation implements Conversation {
 
   get needsFull(): boolean {
     return this.#isForeign;
+  }
+
+  get lacking(): number {
+    return Math.max(this.#lacking, this.#current?.lacking ?? 0);
   }
 
   begin(_nowMs: number): Uint8Array {
@@ -162,6 +167,7 @@ export class ChecksumFirstConversation implements Conversation {
         : !this.#hasBegun;
     if (!isInTurn) return this.#refuse(REFUSED.outOfTurn);
     this.#hasBegun = true;
+    this.#lacking = theirs.records.count - this.#store.index.size;
     this.#own.messagesReceived++;
     this.#own.bytesReceived += bytes.length;
     this.#isForeign = theirs.keyId !== this.#store.index.keyId;
@@ -201,7 +207,8 @@ export class ChecksumFirstConversation implements Conversation {
     const { full } = this.#plan;
     const { log } = this.#store;
     if (this.#stages.size > 0 || full.estimate === undefined || log.isGappy) return false;
-    if (full.estimate(this.#store, this.#options.salt, opening) <= MANY_PER_WRITER * log.writers) return false;
+    this.#lacking = full.estimate(this.#store, this.#options.salt, opening);
+    if (this.#lacking <= MANY_PER_WRITER * log.writers) return false;
     let bytes = 0;
     for (const version of log.versions()) bytes += versionBytes(version, GAPS_MAX);
     return bytes < (this.#options.budgetBytes ?? BUDGET_BYTES_DEFAULT) / 2;

@@ -16,10 +16,10 @@ export const BUDGET_BYTES_DEFAULT = 65_536;
 const BUDGET_BYTES_MIN = 512;
 const WINDOW_DEFAULT = 128;
 /**
- * Maximum number of records in one message. A receiver handles them in about a millisecond, so that no message
+ * Maximum number of records in one message. A receiver handles them in one or two milliseconds, so that no message
  * blocks its event loop for long.
  */
-export const ENTRIES_MAX = 128;
+export const ENTRIES_MAX = 384;
 
 /** The result of a turn in which we send nothing, because the other side has more to send first. */
 export const LISTEN: Turn = { reply: undefined, isDone: false, refused: undefined };

@@ -13,6 +13,8 @@ import type { MessageHash, StateEntry } from './port.ts';
  */
 const VERSION = new Int32Array(6);
 const VERSION_BYTES = new Uint8Array(VERSION.buffer);
+/** Scratch buffers in which a single record goes to the addon. */
+const single = { message: new Uint8Array(0), fields: new Int32Array(MAP_RECORD.words) };
 
 /**
  * A record decoded from a message, together with its precomputed hashes (int32). StateHash reuses these hashes only for
@@ -74,8 +76,9 @@ export class StateHash implements MessageHash {
   readonly kernel: MapRecords;
   readonly #keyWords: Int32Array;
   readonly #fingerprint: Fingerprint;
-  /** The writer whose name is currently encoded in the #fingerprint buffer. */
+  /** The writer whose name is currently encoded in the #fingerprint buffer or, for the addon, in #writerBytes. */
   #writer: string | undefined;
+  #writerBytes: Uint8Array = new Uint8Array(0);
 
   /** `key` is the hash key, four u32 words. Every node of a cluster must use the same one. It is never sent. */
   constructor(key: Uint32Array, kernel = JS_MAP_RECORDS) {
@@ -115,6 +118,10 @@ export class StateHash implements MessageHash {
       this.high = entry.high >>> 0;
       return;
     }
+    if (this.kernel !== JS_MAP_RECORDS) {
+      this.#hashInAddon(entry);
+      return;
+    }
     const fingerprint = this.#fingerprint;
     // Skip hashing the key if ofKey() has just done so. That is usual, because a record is stored right after a search
     // for its key.
@@ -137,6 +144,32 @@ export class StateHash implements MessageHash {
     VERSION[1] = nameHigh;
     setNumber(VERSION, 2, max);
     this.#take(this.#fingerprint.keyed(VERSION_BYTES));
+  }
+
+  /** Hashes a record as a message of one. Even with the copy and the call, that takes a fraction of the twin's time. */
+  #hashInAddon({ key, writer, sequence, timeMs, counter, kind, value }: StateEntry): void {
+    if (writer !== this.#writer) this.#writerBytes = bytesOf(writer);
+    this.#writer = writer;
+    const keyAt = this.#writerBytes.length;
+    const valueAt = keyAt + key.length;
+    if (single.message.length < valueAt + value.length) single.message = new Uint8Array(2 * (valueAt + value.length));
+    const { message, fields } = single;
+    message.set(this.#writerBytes);
+    message.set(key, keyAt);
+    message.set(value, valueAt);
+    fields[MAP_RECORD.writerBytes] = keyAt;
+    fields[MAP_RECORD.keyAt] = keyAt;
+    fields[MAP_RECORD.keyBytes] = key.length;
+    fields[MAP_RECORD.valueAt] = valueAt;
+    fields[MAP_RECORD.valueBytes] = value.length;
+    setNumber(fields, MAP_RECORD.sequenceLow, sequence);
+    setNumber(fields, MAP_RECORD.timeLow, timeMs);
+    fields[MAP_RECORD.counter] = counter;
+    fields[MAP_RECORD.kind] = kind;
+    this.ofMessage(message, 1, fields);
+    this.position = (fields[MAP_RECORD.position] as number) >>> 0;
+    this.low = (fields[MAP_RECORD.low] as number) >>> 0;
+    this.high = (fields[MAP_RECORD.high] as number) >>> 0;
   }
 
   #hasHashed(entry: StateEntry): entry is HashedEntry {

@@ -259,6 +259,8 @@ export interface Conversation {
    * should follow.
    */
   readonly needsFull: boolean;
+  /** An estimate of the records that we lack, from the peer's first message. */
+  readonly lacking?: number;
   /** The first message. Call this only on the side that opens the exchange. */
   begin(nowMs: number): Uint8Array;
   receive(nowMs: number, message: Uint8Array): Turn;

@@ -104,6 +104,7 @@ type Task =
  */
 export class RangeConversation implements Conversation {
   readonly needsFull = false;
+  lacking = 0;
   readonly #store: ReconcileStore;
   readonly #plan: RangePlan;
   readonly #salt: number;
@@ -151,6 +152,7 @@ export class RangeConversation implements Conversation {
     const isStream = (message.flags & RANGE_FLAG.stream) !== 0;
     this.#exchangeState.countReceived(bytes, isStream);
     this.#theirRoots = message.roots;
+    if (message.step === 0) this.lacking = (message.roots?.records.count ?? 0) - this.#store.index.size;
     const draft = this.#draft ?? new RangeDraft();
     this.#apply(nowMs, message, draft);
     this.#sort(message, draft);

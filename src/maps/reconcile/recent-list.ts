@@ -46,7 +46,7 @@ export class RecentList {
 
   /** Removes a slot if it is in the list. */
   remove(slot: number): void {
-    if (this.#presentStamp(slot) === 0) return;
+    if (this.stampOf(slot) === 0) return;
     (this.#present[slot >>> PAGE_BITS] as Float64Array)[slot & PAGE_MASK] = 0;
     this.#length--;
   }
@@ -63,11 +63,12 @@ export class RecentList {
     for (let at = low - 1; at >= 0; at--) {
       const slot = this.#slots[at] as number;
       const stamp = this.#stamps[at] as number;
-      if (this.#presentStamp(slot) === stamp && !visit(slot, stamp)) return;
+      if (this.stampOf(slot) === stamp && !visit(slot, stamp)) return;
     }
   }
 
-  #presentStamp(slot: number): number {
+  /** The stamp of the slot's last change; 0 when it is not in the list. */
+  stampOf(slot: number): number {
     return this.#present[slot >>> PAGE_BITS]?.[slot & PAGE_MASK] ?? 0;
   }
 
@@ -83,7 +84,7 @@ export class RecentList {
     for (let at = 0; at < this.#end; at++) {
       const slot = slots[at] as number;
       const stamp = stamps[at] as number;
-      if (this.#presentStamp(slot) !== stamp) continue;
+      if (this.stampOf(slot) !== stamp) continue;
       this.#slots[kept] = slot;
       this.#stamps[kept++] = stamp;
     }

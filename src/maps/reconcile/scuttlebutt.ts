@@ -80,6 +80,7 @@ export interface ScuttlebuttOptions extends ConversationOptions {
  */
 export class ScuttlebuttConversation implements Conversation {
   needsFull = false;
+  lacking = 0;
   readonly #store: ReconcileStore;
   readonly #id: number;
   readonly #salt: number;
@@ -176,6 +177,7 @@ export class ScuttlebuttConversation implements Conversation {
       const missing = uncovered(mine, theirs);
       this.#owe(theirs.writer, missing, mine?.gc ?? 0);
       const lacking = uncovered(theirs, mine);
+      for (let i = 0; i < lacking.length; i += 2) this.lacking += (lacking[i + 1] as number) - (lacking[i] as number);
       // Request the writes that we lack, but only in reply to the opening message (step 0).
       if (step === 0 && lacking.length > 0) this.#wanted.add(theirs.writer);
       // One side has collected tombstones that the other has never seen. The other side may still hold the deleted

@@ -162,6 +162,8 @@ export class WriterLog implements WriterLogView {
     }
     if (writer.ahead === NO_RUNS) writer.ahead = [];
     const { ahead } = writer;
+    // A full comparison brings the records in random order, so most of them lie beyond the runs that are kept.
+    if (ahead.length === 2 * AHEAD_MAX && from > (ahead[2 * AHEAD_MAX - 1] as number)) return;
     let first = from + 1;
     let last = to;
     // Insert the range [first, last] into the sorted ranges of `ahead`, merging it with those that it overlaps or

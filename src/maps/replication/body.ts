@@ -3,7 +3,7 @@
  * (u8), the name, the kind (u8), and the fields below. Kinds from 5 on are wrapped in a NOTE.map (wire/map-notes.ts).
  *
  *   rumors        entries | names of large records: count, (writer, sequence) ...
- *   want          names that rumors have announced; answered with rumors over a stream
+ *   want          names of large or lost records; answered with rumors over a stream, or with NOTE.records
  *   exchange      conversation u32 | flags u8 | (length, message) ...
  *   unknown       nothing: there is no such map here
  *   repeated      as exchange
@@ -17,7 +17,8 @@
  *   entries       count, (writer, sequence and time as differences, counter, kind u8: 0 value, 1 tombstone,
  *                 length and key, length and value) ...
  *   flags         1 from the opener, 2 busy, 4 the acceptor does not listen (from the opener) or is leaving (from the
- *                 acceptor), 8 no answer expected, 16 over; the upper three bits are the packet's number
+ *                 acceptor), 8 no answer expected or, in an opening, the exchange may wait for a download, 16 over;
+ *                 the upper three bits are the packet's number
  *
  * Numbers are LEB128 varints, zigzag-encoded if signed; u8, u16 and u32 are little-endian. A writer's first mention in
  * a message is 0, length and name, and later ones are its number.
@@ -44,16 +45,6 @@ export const BODY = {
  * instead of being gossiped. It never appears on the wire: such rumors travel as NOTE.records.
  */
 export const RECORDS = 0xff;
-
-/**
- * Returns the reply (BODY.unknown) to a message about a map that is not open on this node. Returns undefined if the
- * message is itself such a reply.
- */
-export function unknownMap(message: Uint8Array): Uint8Array | undefined {
-  return message[0] === BODY.unknown ? undefined : UNKNOWN_MAP;
-}
-
-export const UNKNOWN_MAP = Uint8Array.of(BODY.unknown);
 
 /**
  * True for a message kind that the earliest releases do not know. Such a message is wrapped in a NOTE.map, because

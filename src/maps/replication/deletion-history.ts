@@ -1,3 +1,4 @@
+import { BoundedMap } from '../../util/bounded-map.ts';
 import { MessageReader, MessageWriter } from '../reconcile/codec.ts';
 import type { MapStore } from '../store/map-store.ts';
 import { readPurged, writePurged } from '../store/purged-tombstones.ts';
@@ -14,6 +15,7 @@ const FIRST_SOURCES = 3;
 const PAUSE_MS = 300_000;
 /** How long we wait for a history that we have requested, ms. It equals the timeout of a stream. */
 const ANSWER_MS = 15_000;
+const PARTNERS_MAX = 64;
 
 interface Request {
   readonly askedMs: number;
@@ -29,6 +31,11 @@ export class DeletionHistory {
   readonly #store: MapStore;
   readonly #ask: (to: string, body: Uint8Array) => void;
   readonly #requests = new Map<string, Request>();
+  /**
+   * Our `sinceMs` at the last comparison with each recent partner. A partner inherits no more than that: if we have
+   * caught up with an older replica since then, the partner has not.
+   */
+  readonly #sharedSinceMs = new BoundedMap<string, number>(PARTNERS_MAX);
   #sources = 0;
   #fetchedMs = Number.NEGATIVE_INFINITY;
   #mayHaveGaps = false;
@@ -62,7 +69,9 @@ export class DeletionHistory {
    * useful only after a comparison, because we must first have seen the writes that it refers to. `isOlder` is true
    * when the member's replica has existed for longer than ours.
    */
-  noteCompared(nowMs: number, peer: string, isOlder: boolean): void {
+  noteCompared(nowMs: number, peer: string, isOpener: boolean, isOlder: boolean): void {
+    this.#sharedSinceMs.set(peer, this.sinceMs);
+    if (!isOpener && !isOlder) return;
     const isWanted =
       isOlder || this.#sources < FIRST_SOURCES || (this.#mayHaveGaps && nowMs - this.#fetchedMs >= PAUSE_MS);
     if (!isWanted || this.#requests.has(peer)) return;
@@ -86,12 +95,12 @@ export class DeletionHistory {
   }
 
   /** The answer to a member's request. It omits the history when the member's checksum equals ours. */
-  answer(nowMs: number, request: Uint8Array): Uint8Array {
+  answer(nowMs: number, peer: string, request: Uint8Array): Uint8Array {
     const { index } = this.#store;
     const { purged } = this.#store.tombstones;
     const out = new MessageWriter();
     out.word(index.keyId);
-    out.varint(nowMs - this.sinceMs);
+    out.varint(nowMs - (this.#sharedSinceMs.get(peer) ?? this.sinceMs));
     writePurged(out, new MessageReader(request).u32() === purged.checksum ? [] : purged);
     return out.toBytes();
   }

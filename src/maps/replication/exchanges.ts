@@ -10,6 +10,7 @@ import {
 } from '../reconcile/port.ts';
 import { STRATEGIES } from '../reconcile/strategies.ts';
 import type { MapStore } from '../store/map-store.ts';
+import { DOWNLOAD_RECORDS, Download } from './download.ts';
 import { packMessage, unpackMessage } from './packing.ts';
 import { Retransmission } from './retransmission.ts';
 
@@ -19,6 +20,8 @@ import { Retransmission } from './retransmission.ts';
 const ACCEPTED_MAX = 8;
 /** Approximate bytes of messages per stream. */
 const BATCH_BYTES = 256 * 1024;
+/** Maximum number of messages per stream, so that the receiver works on one batch while we build the next. */
+const BATCH_MESSAGES = 16;
 /** The timeout for an exchange without any activity, ms. */
 const SILENCE_MS = 15_000;
 /** The number of finished exchanges whose last packet is kept, so that it can be resent if it was lost. */
@@ -27,9 +30,10 @@ const FINISHED_MAX = 64;
 /**
  * The flags in the first byte of a message's head. `last` means that the sender expects no answer. `over` means that
  * the exchange has ended, and is sent in case the other side still waits for an answer. Only the opener sets
- * `isOneWay`, and only the other side `isLeaving`, so they share a bit.
+ * `isOneWay`, and only the other side `isLeaving`, so they share a bit. An opening message always expects an answer, so
+ * there the bit of `last` means `mayWait`: the other side may finish a download first.
  */
-const FLAG = { fromOpener: 1, busy: 2, isOneWay: 4, isLeaving: 4, last: 8, over: 16 } as const;
+const FLAG = { fromOpener: 1, busy: 2, isOneWay: 4, isLeaving: 4, last: 8, mayWait: 8, over: 16 } as const;
 /** The upper three bits of the flags byte hold the packet's sequence number (see retransmission.ts). */
 const NUMBER_SHIFT = 5;
 /** Maximum number of bytes in front of the message in a packet: id, flags and length. */
@@ -75,6 +79,7 @@ interface Exchange {
   readonly retransmission: Retransmission;
   readonly beganMs: number;
   readonly report: Reported | undefined;
+  readonly mayWait: boolean;
   touchedMs: number;
   turns: number;
   /** Received messages that are not handled yet. */
@@ -88,6 +93,16 @@ interface Exchange {
   isLast: boolean;
   areTheyDone: boolean;
   isPeerLeaving: boolean;
+}
+
+/** How to open an exchange. */
+export interface Opening {
+  readonly strategy: Strategy;
+  readonly mode: ExchangeMode;
+  readonly salt: number;
+  readonly report?: Reported | undefined;
+  /** True when the exchange may wait for a download of either side. A handover, for example, must not. */
+  readonly mayWait?: boolean;
 }
 
 export interface ExchangeOptions {
@@ -123,6 +138,7 @@ export class Exchanges {
   readonly #ready: Exchange[] = [];
   /** The last packet of each finished exchange, by exchange key, the oldest first. */
   readonly #lastPackets = new BoundedMap<string, Uint8Array>(FINISHED_MAX);
+  readonly #download = new Download<Exchange>();
   #lastTicket = 0;
   #accepted = 0;
 
@@ -148,9 +164,9 @@ export class Exchanges {
     return this.#ready.length > 0;
   }
 
-  /** When tick() is due for a retransmission. */
+  /** When tick() is due for a retransmission, or for a stalled download. */
   get dueMs(): number {
-    let dueMs = Number.POSITIVE_INFINITY;
+    let { dueMs } = this.#download;
     for (const { retransmission } of this.#exchanges.values()) dueMs = Math.min(dueMs, retransmission.dueMs);
     return dueMs;
   }
@@ -159,15 +175,16 @@ export class Exchanges {
   activeMs(peer: string): number {
     let ms = Number.NEGATIVE_INFINITY;
     for (const exchange of this.#exchanges.values())
-      if (exchange.isOpener && exchange.peer === peer) ms = Math.max(ms, exchange.touchedMs);
+      if (exchange.isOpener && exchange.peer === peer)
+        ms = Math.max(ms, exchange.touchedMs, this.#download.holds(exchange) ? this.#download.progressMs : ms);
     return ms;
   }
 
   /** Opens an exchange. */
-  begin(nowMs: number, peer: string, strategy: Strategy, mode: ExchangeMode, salt: number, report?: Reported): void {
-    const store = viewFor(peer, this.#options, mode === 'push');
-    const exchange = this.#open(nowMs, peer, salt, true, strategy, strategy.converse(store, { salt }), report);
-    this.#reply(nowMs, exchange, exchange.conversation.begin(nowMs), mode === 'pull');
+  begin(nowMs: number, peer: string, opening: Opening): void {
+    const exchange = this.#open(nowMs, peer, true, opening);
+    const flags = (opening.mode === 'pull' ? FLAG.isOneWay : 0) | (opening.mayWait ? FLAG.mayWait : 0);
+    this.#reply(nowMs, exchange, exchange.conversation.begin(nowMs), flags);
   }
 
   /** Receives a message of an exchange. `isRepeated` marks a retransmission, sent because the sender got no answer. */
@@ -197,7 +214,7 @@ export class Exchanges {
       return;
     }
     if ((isRepeated && input.left === 0) || !exchange.retransmission.accept(number, isRepeated, body)) return;
-    exchange.areTheyDone = (flags & FLAG.last) !== 0;
+    exchange.areTheyDone = exchange.turns > 0 && (flags & FLAG.last) !== 0;
     exchange.touchedMs = nowMs;
     while (input.left > 0 && input.refused === undefined) exchange.inbox.push(input.bytes(input.varint()));
     if (input.refused !== undefined || exchange.inbox.length > WINDOW_MAX) {
@@ -228,6 +245,10 @@ export class Exchanges {
     const exchange = this.#ready.shift();
     if (!exchange) return false;
     if (!this.#isOpen(exchange)) return this.#ready.length > 0;
+    if (this.#mustWait(nowMs, exchange)) {
+      this.#download.hold(exchange);
+      return this.hasWork;
+    }
     if (exchange.isSending) this.#fill(nowMs, exchange);
     else if (exchange.outbox.length > 0) this.#flush(exchange);
     else this.#handle(nowMs, exchange);
@@ -237,6 +258,7 @@ export class Exchanges {
 
   /** Repeats unanswered packets. Ends exchanges without activity, and those with members that are gone. */
   tick(nowMs: number, isLive: (peer: string) => boolean): void {
+    this.#resume(nowMs);
     for (const exchange of [...this.#exchanges.values()]) {
       if (!isLive(exchange.peer)) this.#end(nowMs, exchange, 'the other side has gone');
       else if (nowMs - exchange.touchedMs > SILENCE_MS) this.#end(nowMs, exchange, 'no answer');
@@ -269,19 +291,27 @@ export class Exchanges {
       this.#options.send(peer, head(id, FLAG.busy).toBytes(), false, 0, false);
       return undefined;
     }
-    const store = viewFor(peer, this.#options, (flags & FLAG.isOneWay) !== 0);
-    return this.#open(nowMs, peer, id, false, strategy, strategy.converse(store, { salt: id }), undefined);
+    const mode = flags & FLAG.isOneWay ? 'push' : 'pushPull';
+    return this.#open(nowMs, peer, false, { strategy, mode, salt: id, mayWait: (flags & FLAG.mayWait) !== 0 });
   }
 
-  #open(
-    nowMs: number,
-    peer: string,
-    id: number,
-    isOpener: boolean,
-    strategy: Strategy,
-    conversation: Conversation,
-    report: Reported | undefined,
-  ): Exchange {
+  #open(nowMs: number, peer: string, isOpener: boolean, opening: Opening): Exchange {
+    const { strategy, mode, salt: id, report, mayWait = false } = opening;
+    let applied = 0;
+    const apply: ReconcileStore['apply'] = (atMs, entries, covers) => {
+      const isDownload = applied + entries.length >= DOWNLOAD_RECORDS;
+      const result = this.#options.store.apply(atMs, entries, covers, {
+        nowMs: atMs,
+        peer,
+        by: 'exchange',
+        isDownload,
+      });
+      applied += result.applied;
+      if (result.applied > 0 && (isDownload || this.#download.current(atMs)))
+        this.#download.noteProgress(atMs, exchange);
+      return result;
+    };
+    const conversation = strategy.converse(viewOf(this.#options, mode === 'push' ? undefined : apply), { salt: id });
     const exchange: Exchange = {
       peer,
       id,
@@ -290,6 +320,7 @@ export class Exchanges {
       conversation,
       retransmission: new Retransmission(),
       report,
+      mayWait,
       beganMs: nowMs,
       touchedMs: nowMs,
       turns: 0,
@@ -310,6 +341,20 @@ export class Exchanges {
     return this.#exchanges.get(keyOf(exchange.peer, exchange.id, exchange.isOpener)) === exchange;
   }
 
+  /** An exchange waits before it answers the other side's first message, because that answer asks for the records. */
+  #mustWait(nowMs: number, exchange: Exchange): boolean {
+    const download = this.#download.current(nowMs);
+    if (!download || download === exchange || !isUnanswered(exchange) || exchange.areTheyDone) return false;
+    return exchange.inbox.length > 0 && (exchange.mayWait || exchange.peer === download.peer);
+  }
+
+  #resume(nowMs: number): void {
+    for (const exchange of this.#download.takeReleased(nowMs)) {
+      exchange.touchedMs = nowMs;
+      this.#ready.push(exchange);
+    }
+  }
+
   #handle(nowMs: number, exchange: Exchange): void {
     const next = exchange.inbox.shift();
     if (!next) return;
@@ -318,13 +363,16 @@ export class Exchanges {
       this.#end(nowMs, exchange, 'refused: cannot be unpacked');
       return;
     }
+    const isFirst = isUnanswered(exchange);
     const turn = exchange.conversation.receive(nowMs, message);
     if (turn.refused !== undefined) {
       this.#end(nowMs, exchange, `refused: ${turn.refused}`);
       return;
     }
+    if (isFirst && (exchange.conversation.lacking ?? 0) >= DOWNLOAD_RECORDS)
+      this.#download.noteProgress(nowMs, exchange);
     exchange.isLast = turn.isDone;
-    if (turn.reply) this.#reply(nowMs, exchange, turn.reply, false);
+    if (turn.reply) this.#reply(nowMs, exchange, turn.reply, 0);
     else if (turn.isDone && exchange.areTheyDone) this.#end(nowMs, exchange, undefined);
     else if (turn.isDone) this.#endWith(nowMs, exchange, this.#head(exchange, FLAG.over).toBytes());
   }
@@ -333,13 +381,13 @@ export class Exchanges {
    * Starts our reply with `message`. If that is the whole reply and fits into a packet, it is sent as one. Otherwise
    * the reply is queued for a stream.
    */
-  #reply(nowMs: number, exchange: Exchange, message: Uint8Array, isOneWay: boolean): void {
+  #reply(nowMs: number, exchange: Exchange, message: Uint8Array, openingFlags: number): void {
     exchange.turns++;
     const second = exchange.conversation.next(nowMs);
     const { retransmission } = exchange;
     if (!second && message.length + PACKET_HEAD_BYTES <= this.#options.packetBytes) {
       const number = exchange.isOpener && exchange.turns === 1 ? 0 : retransmission.nextNumber();
-      const flags = (isOneWay ? FLAG.isOneWay : 0) | (exchange.isLast ? FLAG.last : 0);
+      const flags = openingFlags | (exchange.isLast ? FLAG.last : 0);
       const out = this.#head(exchange, flags | (number << NUMBER_SHIFT));
       out.varint(message.length);
       out.bytes(message);
@@ -361,7 +409,7 @@ export class Exchanges {
   /** Adds the next message of our reply to the outbox, or flushes the outbox if it already holds a full batch. */
   #fill(nowMs: number, exchange: Exchange): void {
     const waiting = exchange.outbox.reduce((sum, { length }) => sum + length, 0);
-    if (waiting >= BATCH_BYTES) {
+    if (waiting >= BATCH_BYTES || exchange.outbox.length >= BATCH_MESSAGES) {
       this.#flush(exchange);
       return;
     }
@@ -407,6 +455,8 @@ export class Exchanges {
     if (!exchange.isOpener) this.#accepted--;
     assert(this.#accepted >= 0, 'an exchange ends once');
     exchange.inbox.length = 0;
+    this.#download.noteEnd(exchange);
+    this.#resume(nowMs);
     const report: ExchangeReport = {
       peer: exchange.peer,
       strategy: exchange.strategy.name,
@@ -423,11 +473,12 @@ export class Exchanges {
   }
 }
 
-/**
- * The store as an exchange with `peer` sees it. An exchange reads records only to send them. A deaf store sends its
- * records, but accepts none.
- */
-function viewFor(peer: string, { store, sending }: ExchangeOptions, isDeaf: boolean): ReconcileStore {
+function isUnanswered({ turns, isOpener }: Exchange): boolean {
+  return turns === (isOpener ? 1 : 0);
+}
+
+/** The store as an exchange sees it, which reads records only to send them. Without `apply`, it accepts none. */
+function viewOf({ store, sending }: ExchangeOptions, apply: ReconcileStore['apply'] | undefined): ReconcileStore {
   const { hash, index, log, recent } = store;
   return {
     hash,
@@ -439,11 +490,8 @@ function viewFor(peer: string, { store, sending }: ExchangeOptions, isDeaf: bool
       sending?.(slot, entry.value.length);
       return entry;
     },
-    apply: (nowMs, entries, covers) =>
-      isDeaf
-        ? { applied: 0, stale: entries.length, refused: 0, obsolete: [] }
-        : store.apply(nowMs, entries, covers, { nowMs, peer, by: 'exchange' }),
-    discard: (nowMs, write) => (isDeaf ? undefined : store.discard(nowMs, write)),
+    apply: apply ?? ((_, entries) => ({ applied: 0, stale: entries.length, refused: 0, obsolete: [] })),
+    discard: (nowMs, write) => apply && store.discard(nowMs, write),
   };
 }
 

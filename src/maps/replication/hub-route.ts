@@ -23,6 +23,7 @@ export class HubRoute {
   readonly #gossipMs: number;
   /** The writers that we have heard from in the window that ends at #windowEndMs. */
   readonly #writers = new Set<string>();
+  #writersBefore = 0;
   #windowEndMs = 0;
   #busyUntilMs = 0;
   /**
@@ -42,9 +43,20 @@ export class HubRoute {
     return this.#expected.values().next().value ?? Number.POSITIVE_INFINITY;
   }
 
+  /** Until this time, so many members write that their records are batched. */
+  get busyUntilMs(): number {
+    return this.#busyUntilMs;
+  }
+
+  /** The number of other members that have written lately, up to BUSY_WRITERS. */
+  writers(nowMs: number): number {
+    return nowMs < this.#windowEndMs + this.#gossipMs ? Math.max(this.#writers.size, this.#writersBefore) : 0;
+  }
+
   /** Notes that a new record of this writer has arrived. */
   noteWriter(nowMs: number, writer: string): void {
     if (nowMs >= this.#windowEndMs) {
+      this.#writersBefore = nowMs < this.#windowEndMs + this.#gossipMs ? this.#writers.size : 0;
       this.#windowEndMs = nowMs + 2 * this.#gossipMs;
       this.#writers.clear();
     }

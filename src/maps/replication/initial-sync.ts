@@ -137,9 +137,12 @@ export class InitialSync {
    */
   #askOldest(nowMs: number): boolean {
     if (this.#port.ageMs(nowMs) >= ESTABLISHED_MS) return false;
-    const oldest = this.#peers.oldest();
-    if (!oldest || this.#comparisons.complete.has(oldest.name)) return false;
-    if (!this.#isBefore(nowMs, oldest.openedMs + TOGETHER_MS)) return false;
+    const oldest = this.#peers
+      .oldest()
+      .find(
+        ({ name, openedMs }) => !this.#comparisons.complete.has(name) && this.#isBefore(nowMs, openedMs + TOGETHER_MS),
+      );
+    if (!oldest) return false;
     this.#comparisons.ask(nowMs, [oldest.name], 1);
     return true;
   }

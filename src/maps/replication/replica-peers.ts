@@ -88,15 +88,16 @@ export class ReplicaPeers {
     return next;
   }
 
-  /** The peer that opened the map first, as far as we know. */
-  oldest(): { readonly name: string; readonly openedMs: number } | undefined {
-    let oldest: { name: string; openedMs: number } | undefined;
-    for (const name of this.names) {
+  /**
+   * The peers that may have opened the map first. Without an announcement we know only when a process started, and the
+   * oldest process may have opened the map just now. So the peer that we have known longest is a candidate too.
+   */
+  oldest(): { readonly name: string; readonly openedMs: number }[] {
+    const all = this.names.map((name) => {
       const peer = this.#peers.get(name) as Peer;
-      const openedMs = this.#announced(peer) ?? peer.startedMs ?? 0;
-      if (!oldest || openedMs < oldest.openedMs) oldest = { name, openedMs };
-    }
-    return oldest;
+      return { name, openedMs: this.#announced(peer) ?? peer.startedMs ?? 0 };
+    });
+    return all[0] ? [all.reduce((a, b) => (b.openedMs < a.openedMs ? b : a)), all[0]] : [];
   }
 
   /**

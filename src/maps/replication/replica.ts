@@ -11,15 +11,17 @@ import type { ClusterClock } from './cluster-clock.ts';
 import type { ComparisonsPort } from './comparisons.ts';
 import { DeletionHistory } from './deletion-history.ts';
 import { ExchangeSchedule } from './exchange-schedule.ts';
-import { type ExchangeMode, type ExchangeReport, Exchanges, type Reported } from './exchanges.ts';
+import { type ExchangeMode, type ExchangeReport, Exchanges, type Opening, type Reported } from './exchanges.ts';
 import { HANDOVER_MS_MAX, Handover, type HandoverRequest } from './handover.ts';
 import { InitialSync, type Synced } from './initial-sync.ts';
-import { LargeRecords } from './large-records.ts';
 import { OwnerExpiry } from './owner-expiry.ts';
 import { isReachable, type Peer } from './peers.ts';
+import type { PushWindow } from './push-window.ts';
+import { RecordRequests } from './record-requests.ts';
 import { type Announced, isFirst, ReplicaPeers } from './replica-peers.ts';
 import { newReplicaStats } from './replica-stats.ts';
-import { readRumors, writeEntries } from './rumors.ts';
+import { readRumors } from './rumors.ts';
+import type { SendBudget } from './send-budget.ts';
 import { Spreader, type SpreaderOptions } from './spreader.ts';
 import { TombstoneCollector } from './tombstone-collector.ts';
 
@@ -54,23 +56,25 @@ export interface ReplicaNode {
   readonly announced: Announced;
   /** By how much a map that does not change may stretch its intervals (see ExchangeSchedule). */
   slowdownMax(): number;
-  /** Runs an exchange that nobody waits for, now or when it is its turn (see ExchangeGate). */
+  /** Runs an exchange that nobody waits for, now or when it is its turn (see PeerGate). */
   admit(peer: string, start: (nowMs: number, done: () => void) => void): void;
+  readonly pushWindow: PushWindow;
+  readonly budget: SendBudget;
 }
 
 /** A peer that has changed, and its previous state. */
 export type PeerChange = readonly [peer: Peer, before: Peer | undefined];
 
-/**
- * Sends a message to the members `to`, copying `body`. `kind` is a value of BODY. If `ticket` is not 0, the
- * implementation must later report the outcome by passing the ticket to Replica.sent().
- */
+/** Gets the result of a reliable message. */
+export type Sent = (nowMs: number, isWritten: boolean) => void;
+
+/** Sends a message to the members `to`, copying `body`. `kind` is a value of BODY. `sent` needs a single receiver. */
 export type Send = (
   to: readonly string[],
   kind: number,
   body: Uint8Array,
   isReliable: boolean,
-  ticket: number,
+  sent: Sent | undefined,
   isDense: boolean,
 ) => void;
 
@@ -98,7 +102,7 @@ export class Replica {
   #handover: Handover | undefined;
   readonly #clock: ClusterClock;
   readonly #replicaPeers: ReplicaPeers;
-  readonly #large: LargeRecords;
+  readonly #requests: RecordRequests;
   /** When the wall clock's next second begins after the last tick(). Values expire by the second. */
   #sweepMs: number;
   /** When tick() last reset the budget GIVEN_BYTES_MAX. */
@@ -110,6 +114,7 @@ export class Replica {
   readonly #schedule: ExchangeSchedule;
   readonly #slowdownMax: () => number;
   readonly #admit: ReplicaNode['admit'];
+  readonly #pushWindow: PushWindow;
   #collectedMs: number;
   /** Records of this node's previous replica, which the next work() applies. */
   #inherited: StateEntry[] = [];
@@ -130,12 +135,12 @@ export class Replica {
   restoredMs = 0;
   /** The number of hold() calls that are not released yet, and the messages that are deferred until then. */
   #holds = 0;
-  readonly #held: [from: string, message: Uint8Array][] = [];
+  readonly #held: [from: string, kind: number, body: Uint8Array][] = [];
 
   constructor(
     nowMs: number,
     store: MapStore,
-    { clock, peers, announced, slowdownMax, admit }: ReplicaNode,
+    { clock, peers, announced, slowdownMax, admit, pushWindow, budget }: ReplicaNode,
     options: ReplicaOptions,
     prng: Prng,
     send: Send,
@@ -148,8 +153,11 @@ export class Replica {
     this.#send = send;
     this.#slowdownMax = slowdownMax;
     this.#admit = admit;
+    this.#pushWindow = pushWindow;
     this.spreader = new Spreader(nowMs, store, this.#replicaPeers, options, prng, {
-      send: (to, kind, packet) => this.#say(to, kind, packet, false, 0),
+      send: (to, kind, packet) => this.#say(to, kind, packet, false),
+      push: (to, build, sent) => this.#push(to, build, sent),
+      budget,
       overflowed: () => this.#schedule.soon(),
       compare: (atMs, peer) => this.exchange(atMs, peer),
     });
@@ -158,23 +166,34 @@ export class Replica {
       packetBytes: options.packetBytes,
       random: () => prng.unit(),
       doesUnpack: (peer) => peers.get(peer)?.unpacks === true,
-      send: (to, body, ...how) => this.#say(to, BODY.exchange, body, ...how),
-      repeat: (to, body) => this.#say(to, BODY.repeated, body, false, 0),
+      send: (to, body, isReliable, ticket, isDense) => {
+        const sent: Sent = (atMs, isWritten) => this.#exchanges.sent(atMs, ticket, isWritten);
+        this.#say(to, BODY.exchange, body, isReliable, ticket === 0 ? undefined : sent, isDense);
+      },
+      repeat: (to, body) => this.#say(to, BODY.repeated, body, false),
       sending: (slot, bytes) => {
         this.#sent += bytes;
         this.#lacked?.add(slot);
       },
       finished: (report, atMs) => this.#finished(atMs, report),
     });
-    this.#large = new LargeRecords(store);
+    const { near } = this.#replicaPeers;
+    this.#requests = new RecordRequests(store, options.packetBytes, {
+      send: (to, kind, body, isReliable) => this.#say(to, kind, body, isReliable),
+      // Behind a slice leader many members miss the same packet, and they must not all ask its writer.
+      sourceOf: (node) => (this.spreader.isDirect && this.#replicaPeers.has(node) ? node : near.draw(prng, 1)[0]),
+      isSentOnce: (peer) => peers.get(peer)?.isRepaired === true,
+      isBehind: (peer) => this.spreader.pushes.isBehind(peer),
+    });
     this.#collector = new TombstoneCollector(store, options.collector);
-    this.#history = new DeletionHistory(nowMs, store, (to, body) => this.#say(to, BODY.purgedWanted, body, false, 0));
+    this.#history = new DeletionHistory(nowMs, store, (to, body) => this.#say(to, BODY.purgedWanted, body, false));
     this.#owners = new OwnerExpiry(store, options.ownerTtlMs, {
       peers,
       hasMap: (name) => this.#replicaPeers.has(name),
     });
     this.#comparisonsPort = {
-      exchange: (atMs, peer, report) => this.exchange(atMs, peer, report, 'pushPull'),
+      exchange: (atMs, peer, report) =>
+        this.#begin(atMs, peer, { report, mode: 'pushPull', mayWait: !this.#exchanges.isLeaving }),
       activeMs: (peer) => this.#exchanges.activeMs(peer),
     };
     this.#initialSync = new InitialSync(this.#replicaPeers, prng, {
@@ -258,7 +277,7 @@ export class Replica {
       isReunion ||= replicaPeers.mayShare(name) && before !== undefined && !isReachable(before);
       this.#owners.notePeer(nowMs, name, before?.isLive === true);
     }
-    this.spreader.followZones();
+    this.spreader.followPeers();
     if (isReunion) this.#history.noteReunion();
     // This node was alone and now has peers. Its copy may be out of date, so start an exchange. No peer has the records
     // that this node owns, so send those too.
@@ -287,10 +306,10 @@ export class Replica {
     this.#schedule.now(nowMs);
   }
 
-  /** Handles a message about this map from another member. */
-  receive(nowMs: number, from: string, message: Uint8Array): void {
-    if (this.#holds === 0) this.#handle(nowMs, from, message);
-    else if (this.#held.push([from, message]) > HELD_MAX) this.#handleHeld(nowMs);
+  /** Handles a message about this map from another member. `kind` is a value of BODY, or RECORDS. */
+  receive(nowMs: number, from: string, kind: number, body: Uint8Array): void {
+    if (this.#holds === 0) this.#handle(nowMs, from, kind, body);
+    else if (this.#held.push([from, kind, body]) > HELD_MAX) this.#handleHeld(nowMs);
   }
 
   /**
@@ -307,20 +326,19 @@ export class Replica {
   }
 
   #handleHeld(nowMs: number): void {
-    for (const [from, message] of this.#held.splice(0)) this.#handle(nowMs, from, message);
+    for (const [from, kind, body] of this.#held.splice(0)) this.#handle(nowMs, from, kind, body);
   }
 
-  #handle(nowMs: number, from: string, message: Uint8Array): void {
+  #handle(nowMs: number, from: string, kind: number, body: Uint8Array): void {
     if (this.#replicaPeers.isUnknown(from)) return;
-    const body = message.subarray(1);
     // These records were forwarded by a slice leader (protocol/fast/slice-leaders.ts). A leader need not have the map
     // itself, so do not note the sender as a peer of this map.
-    if (message[0] === RECORDS) {
+    if (kind === RECORDS) {
       this.#hear({ nowMs, peer: from, by: 'slices' }, body);
       return;
     }
-    if (message[0] !== BODY.unknown) this.#noteMessage(nowMs, from);
-    switch (message[0]) {
+    if (kind !== BODY.unknown) this.#noteMessage(nowMs, from);
+    switch (kind) {
       case BODY.rumors:
         this.#hear({ nowMs, peer: from, by: 'gossip' }, body);
         break;
@@ -332,7 +350,7 @@ export class Replica {
         break;
       case BODY.exchange:
       case BODY.repeated:
-        this.#exchanges.receive(nowMs, from, body, message[0] === BODY.repeated);
+        this.#exchanges.receive(nowMs, from, body, kind === BODY.repeated);
         break;
       case BODY.purgedWanted:
         this.#sendPurged(nowMs, from, body);
@@ -351,7 +369,7 @@ export class Replica {
         this.#exchanges.noteRefusal(nowMs, from);
         if (!wasPeer) break;
         this.#owners.reviewLater();
-        this.spreader.followZones();
+        this.spreader.followPeers();
         if (from === this.#next) this.repairPastSuccessor(nowMs);
         break;
       }
@@ -362,13 +380,8 @@ export class Replica {
 
   #noteMessage(nowMs: number, from: string): void {
     if (!this.#replicaPeers.noteMessage(from)) return;
-    this.spreader.followZones();
+    this.spreader.followPeers();
     this.#owners.notePeer(nowMs, from, false);
-  }
-
-  /** Call this when a stream has been written, or writing has failed. */
-  sent(nowMs: number, ticket: number, isWritten: boolean): void {
-    this.#exchanges.sent(nowMs, ticket, isWritten);
   }
 
   /** Does a piece of the waiting work. Returns false when there is none. */
@@ -387,7 +400,7 @@ export class Replica {
   get dueMs(): number {
     const isIdle = this.#exchanges.isIdle && !this.store.awaitsTime && this.#given === 0;
     const checkMs = isIdle ? Number.POSITIVE_INFINITY : this.#sweepMs;
-    const ownMs = Math.min(checkMs, this.#schedule.dueMs, this.#collectAtMs);
+    const ownMs = Math.min(checkMs, this.#schedule.dueMs, this.#collectAtMs, this.#requests.gaps.dueMs);
     const waitMs = Math.min(this.#initialSync.dueMs, this.#handover?.dueMs ?? ownMs, this.#owners.dueMs);
     return Math.min(ownMs, waitMs, this.spreader.dueMs, this.#exchanges.dueMs, this.#history.dueMs);
   }
@@ -403,6 +416,7 @@ export class Replica {
     this.store.sweep();
     this.store.restamper.tick(nowMs);
     this.#exchanges.tick(nowMs, (peer) => this.#replicaPeers.mayShare(peer));
+    this.#requests.tick(nowMs);
     this.#history.tick(nowMs);
     this.#owners.tick(nowMs);
     this.#sweepMs = nowMs + 1000 - (this.store.wallMs % 1000);
@@ -431,19 +445,20 @@ export class Replica {
   }
 
   /** Compares with a member: with `report` now, and otherwise in its turn, unless such an exchange is running. */
-  exchange(nowMs: number, peer: string, report?: Reported, mode: ExchangeMode = this.#options.mode): void {
-    if (report) this.#begin(nowMs, peer, report, mode);
+  exchange(nowMs: number, peer: string, report?: Reported): void {
+    const { mode } = this.#options;
+    if (report) this.#begin(nowMs, peer, { report, mode });
     else if (!this.#exchanges.hasExchangeWith(peer))
-      this.#admit(peer, (atMs, done) => this.#begin(atMs, peer, done, mode));
+      this.#admit(peer, (atMs, done) => this.#begin(atMs, peer, { report: done, mode, mayWait: true }));
   }
 
-  #begin(nowMs: number, peer: string, report: Reported, mode: ExchangeMode): void {
+  #begin(nowMs: number, peer: string, opening: Omit<Opening, 'strategy' | 'salt'>): void {
     const { strategy } = this.#options;
     const chosen = this.#schedule.takeFull() && strategy !== CHECKSUM_FIRST ? RANGE : strategy;
     this.stats.exchanges++;
     this.stats.writesWanted = this.store.stats.written - this.#writtenBefore;
     this.#writtenBefore = this.store.stats.written;
-    this.#exchanges.begin(nowMs, peer, chosen, mode, this.#prng.next(), report);
+    this.#exchanges.begin(nowMs, peer, { ...opening, strategy: chosen, salt: this.#prng.next() });
   }
 
   /**
@@ -511,6 +526,8 @@ export class Replica {
 
   close(nowMs: number): void {
     this.#exchanges.close(nowMs);
+    this.spreader.pushes.keep(() => false);
+    this.#pushWindow.forgetMap(this);
     this.#handover = undefined;
   }
 
@@ -558,7 +575,9 @@ export class Replica {
   /** Called after a complete exchange, when each side has all records that the other side had. */
   #compared(nowMs: number, { peer, isOpener }: ExchangeReport): void {
     const isOlder = this.#initialSync.noteFinished(nowMs, peer);
-    if (isOpener || isOlder) this.#history.noteCompared(nowMs, peer, isOlder);
+    // A request could arrive after our announcement that the map is closed, and would then show the map as open.
+    if (this.#exchanges.isLeaving) return;
+    this.#history.noteCompared(nowMs, peer, isOpener, isOlder);
     const request = this.#replicaPeers.announces(peer) ? this.#owners.request() : undefined;
     if (request) this.#sayAnyLength(peer, BODY.endsWanted, request);
     for (const slot of this.#lacked ?? []) if (this.store.table.has(slot)) this.spreader.add(slot, true);
@@ -576,22 +595,20 @@ export class Replica {
     if (arrival.by === 'slices') for (const slot of rumors.copies) this.spreader.noteSent(slot);
     if (rumors.entries.length > 0)
       this.stats.entriesByRumor += this.store.apply(nowMs, rumors.entries, [], arrival).applied;
-    const request = this.#large.request(nowMs, rumors.names);
-    if (request) this.#say(from, BODY.want, request, false, 0);
+    if (arrival.by === 'slices' && this.spreader.isRepaired)
+      for (const entry of rumors.entries) this.#requests.gaps.note(nowMs, entry);
+    if (rumors.names.length > 0) this.#requests.requestNamed(nowMs, from, rumors.names);
   }
 
   #sendWanted(to: string, request: Uint8Array): void {
-    const entries = this.#large.answer(request, GIVEN_BYTES_MAX - this.#given);
-    if (!entries) this.stats.messagesRefused++;
-    else if (entries.length > 0) {
-      for (const { value } of entries) this.#given += value.length;
-      this.#say(to, BODY.rumors, writeEntries(entries), true, 0);
-    }
+    const bytes = this.#requests.answer(to, request, GIVEN_BYTES_MAX - this.#given);
+    if (bytes === undefined) this.stats.messagesRefused++;
+    else this.#given += bytes;
   }
 
   #sendPurged(nowMs: number, to: string, request: Uint8Array): void {
     if (this.#given > GIVEN_BYTES_MAX) return;
-    const answer = this.#history.answer(nowMs, request);
+    const answer = this.#history.answer(nowMs, to, request);
     this.#given += answer.length;
     this.#sayAnyLength(to, BODY.purged, answer);
   }
@@ -628,8 +645,21 @@ export class Replica {
     if (peer !== this.store.node && this.#options.intervalMs > 0) this.exchange(nowMs, peer);
   }
 
+  #push(to: string, build: () => Uint8Array, sent: (isWritten: boolean) => void): void {
+    this.#pushWindow.enter(to, this, (done) => {
+      const body = build();
+      const finish = (isWritten: boolean): void => {
+        done();
+        sent(isWritten);
+      };
+      const needsResult = this.#pushWindow.needsResult(to, body.length);
+      this.#say(to, RECORDS, body, true, needsResult ? (_, isWritten) => finish(isWritten) : undefined, true);
+      if (!needsResult) finish(true);
+    });
+  }
+
   #sayAnyLength(to: string, kind: number, body: Uint8Array): void {
-    this.#say(to, kind, body, body.length > this.#options.packetBytes, 0);
+    this.#say(to, kind, body, body.length > this.#options.packetBytes);
   }
 
   #say(
@@ -637,12 +667,12 @@ export class Replica {
     kind: number,
     body: Uint8Array,
     isReliable: boolean,
-    ticket: number,
+    sent?: Sent,
     isDense = false,
   ): void {
     const peers = typeof to === 'string' ? [to] : to;
     this.stats[isReliable ? 'streamsSent' : 'packetsSent'] += peers.length;
     this.stats[isReliable ? 'streamBytes' : 'packetBytes'] += peers.length * (1 + body.length);
-    this.#send(peers, kind, body, isReliable, ticket, isDense);
+    this.#send(peers, kind, body, isReliable, sent, isDense);
   }
 }

@@ -65,6 +65,13 @@ export class RecordRumors {
     return this.#hot.keys();
   }
 
+  /** Removes all records, and returns the slots of those that have not been replaced. */
+  take(): number[] {
+    const current = [...this.#hot.values()].filter((hot) => this.#store.table.sequence(hot.slot) === hot.sequence);
+    this.#hot.clear();
+    return current.map(({ slot }) => slot);
+  }
+
   delete(slot: number): void {
     this.#hot.delete(slot);
   }
@@ -210,12 +217,12 @@ export function readRumors(
   return input.isComplete() ? { entries, copies, names } : (input.refused as Refused);
 }
 
-/** A message with only records, for a member that requested them by name. */
+/** A message with only records, for a stream. */
 export function writeEntries(entries: readonly StateEntry[]): Uint8Array {
-  const out = new MessageWriter();
+  const out = new MessageWriter(entries.reduce((sum, entry) => sum + entryBytesMax(entry), 128));
   const writer = new EntryWriter(out);
   out.varint(entries.length);
   for (const entry of entries) writer.entry(entry);
   out.varint(0);
-  return out.toBytes();
+  return out.written;
 }

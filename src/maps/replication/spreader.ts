@@ -1,12 +1,15 @@
 import { bytesOf } from '../../util/bytes.ts';
 import type { Prng } from '../../util/prng.ts';
+import type { StateEntry } from '../reconcile/port.ts';
 import type { MapStore } from '../store/map-store.ts';
 import { KEY_SPACE, nodeOf } from '../store/record.ts';
 import type { Arrival } from '../store/store-types.ts';
 import { BODY, RECORDS } from './body.ts';
 import { HubRoute } from './hub-route.ts';
+import { PushLog, type PushPort } from './push-log.ts';
 import { isFirst, type ReplicaPeers } from './replica-peers.ts';
 import { isSentByName, RecordRumors } from './rumors.ts';
+import type { SendBudget } from './send-budget.ts';
 
 /** Maximum number of packets of rumors for one member per tick. */
 const PACKETS_MAX = 16;
@@ -27,7 +30,7 @@ const SEND_TO_ALL_MAX = 8;
 /**
  * During a burst, when more than BURST_RECORDS records are queued, we gossip other members' records only BURST_TIMES
  * times each. A record then misses about 5 % (e^-3) of the members. Anti-entropy repairs that within 1.5 s, and for so
- * many records it is cheaper than further gossip.
+ * many records it is cheaper than further gossip. A burst that goes directly to its receivers takes the PushLog.
  */
 const BURST_RECORDS = 128;
 const BURST_TIMES = 3;
@@ -45,11 +48,10 @@ export interface SpreaderOptions {
   readonly packetBytes: number;
 }
 
-interface SpreaderPort {
+interface SpreaderPort extends PushPort {
+  readonly budget: SendBudget;
   /** Sends a packet to these members, and must copy it. `kind` is BODY.rumors, BODY.forwarded or RECORDS. */
   send(to: readonly string[], kind: number, packet: Uint8Array): void;
-  /** Called when too many records were waiting, so that some were left to anti-entropy. */
-  overflowed(): void;
   /** Starts an anti-entropy exchange with `peer`. */
   compare(nowMs: number, peer: string): void;
 }
@@ -59,7 +61,8 @@ interface SpreaderPort {
  * the map's checksum, a missed record is detected and repaired. The record's origin then sends it to each member only
  * once (protocol §25). Otherwise every member gossips the record.
  *
- * In both cases, a packet is encoded once for all its receivers.
+ * In both cases, a packet is encoded once for all its receivers. Records go out once per gossip interval, or at once
+ * while the receivers are few and the SendBudget lasts.
  */
 export class Spreader {
   readonly #store: MapStore;
@@ -67,11 +70,16 @@ export class Spreader {
   readonly #options: SpreaderOptions;
   readonly #prng: Prng;
   readonly #port: SpreaderPort;
+  readonly pushes: PushLog;
   readonly #once: RecordRumors;
   readonly #gossip: RecordRumors;
   readonly #hub: HubRoute;
+  /** Our records that no other zone has been sent yet, and the copies that each zone is still to get. */
+  readonly #unshared: RecordRumors;
   readonly #remoteZones = new Map<string, RecordRumors>();
-  /** The earliest times for the next direct send, the next send to other zones, and the next gossip round. */
+  /** Nothing is sent before this time. */
+  #firstMs: number;
+  /** When the next direct send, send to other zones, and gossip round can be made without the budget. */
   #onceMs: number;
   #remoteMs: number;
   #gossipMs: number;
@@ -100,19 +108,22 @@ export class Spreader {
     const jitter = prng.unit();
     this.#onceMs = nowMs + Math.ceil(options.gossipMs * (0.05 + jitter / 20));
     this.#settledMs = nowMs + Math.ceil(options.gossipMs * (0.25 + jitter / 2));
+    this.#firstMs = this.#onceMs;
     this.#remoteMs = this.#onceMs;
     this.#gossipMs = this.#onceMs;
+    this.pushes = new PushLog(store.table, port);
+    this.#unshared = new RecordRumors(store);
     this.#once = new RecordRumors(store);
     this.#gossip = new RecordRumors(store);
     this.#hub = new HubRoute(store.node, peers, options.gossipMs);
   }
 
   get waiting(): number {
-    return this.#once.waiting + this.#gossip.waiting;
+    return this.#once.waiting + this.pushes.waiting + this.#gossip.waiting;
   }
 
   get dropped(): number {
-    return this.#once.dropped + this.#gossip.dropped;
+    return this.#once.dropped + this.pushes.dropped + this.#gossip.dropped;
   }
 
   /** True when a record is sent to each member only once instead of gossiped, because anti-entropy repairs losses. */
@@ -120,28 +131,32 @@ export class Spreader {
     return this.#peers.areRepaired && this.#options.fanout > 0 && this.#options.intervalMs > 0;
   }
 
+  /** True when the members of our zone are so few that a record's origin sends it to each of them itself. */
+  get isDirect(): boolean {
+    return this.#peers.near.size <= DIRECT_MAX;
+  }
+
   /**
    * Queues a record that the store has accepted. `isOrigin` is true when no other member has it, because this node has
    * written or restored it.
    */
-  add(slot: number, isOrigin: boolean, arrival?: Arrival): void {
-    const writer = nodeOf(this.#store.table.writer(slot));
+  add(slot: number, isOrigin: boolean, arrival?: Arrival, entry = this.#store.read(slot)): void {
+    const writer = nodeOf(entry.writer);
     const isOurs = isOrigin || writer === this.#store.node;
     this.#hub.confirm(slot);
     if (arrival?.by === 'slices' || arrival?.by === 'forward') this.#hub.noteWriter(arrival.nowMs, writer);
     // The writer of a record sends it to the other zones itself. Each zone gets REMOTE_COPIES copies, in case one is
     // lost.
-    if (isOurs) for (const rumors of this.#remoteZones.values()) rumors.add(slot, REMOTE_COPIES);
+    if (isOurs && this.#remoteZones.size > 0) this.#unshared.add(slot, 1);
     this.#planComparison(writer);
     if (this.#peers.near.size === 0) return;
+    const isForAll = isOrigin || (arrival !== undefined && this.#isFromOutside(arrival, writer));
+    // The other members have the records of a download already, or fetch them in the same way. Only a large zone gets
+    // those of another zone sooner through its slice leaders.
+    if (arrival?.isDownload && this.#options.intervalMs > 0 && (this.isDirect || !isForAll)) return;
     if (!this.isRepaired) this.#addGossip(slot, isOurs);
-    else if (isOrigin || (arrival && this.#isFromOutside(arrival, writer))) {
-      // No other member of our zone has the record, so normally we send it once to each of them. A large record is
-      // gossiped instead. It is only announced by name and each receiver has to fetch it, so sending it to all would
-      // make every member fetch it from us.
-      if (isSentByName(this.#store.read(slot), this.#options.packetBytes)) this.#addGossip(slot, isOurs);
-      else this.#addOnce(slot);
-    } else if (arrival?.by === 'gossip') this.#addGossip(slot, false);
+    else if (isForAll) this.#addForAll(slot, entry, isOurs);
+    else if (arrival?.by === 'gossip') this.#addGossip(slot, false);
     else if (arrival?.by === 'exchange' && arrival.peer === writer) {
       // We got the record from its writer through an exchange, so the writer's own rumors may have reached nobody.
       // Gossip the record, but only after a delay, because the writer may still be about to send it.
@@ -161,9 +176,10 @@ export class Spreader {
     this.#hub.confirm(slot);
   }
 
-  /** Keeps one list of rumors for each other zone. Call it when the peers have changed. */
-  followZones(): void {
-    const { remoteZones } = this.#peers;
+  /** Keeps a queue for each receiver and each other zone. Call it when the peers have changed. */
+  followPeers(): void {
+    const { near, remoteZones } = this.#peers;
+    this.pushes.keep((name) => near.has(name));
     for (const zone of this.#remoteZones.keys()) if (!remoteZones.has(zone)) this.#remoteZones.delete(zone);
     for (const zone of remoteZones.keys()) {
       if (this.#remoteZones.has(zone)) continue;
@@ -183,6 +199,7 @@ export class Spreader {
     if (nowMs >= this.#settledMs) return;
     this.#firstPeerCount ??= this.#peers.size;
     if (this.#peers.size <= this.#firstPeerCount) return;
+    this.#firstMs = this.#settledMs;
     this.#onceMs = Math.max(this.#onceMs, this.#settledMs);
     this.#remoteMs = Math.max(this.#remoteMs, this.#settledMs);
   }
@@ -197,10 +214,23 @@ export class Spreader {
 
   /** When tick() is due. */
   get dueMs(): number {
-    const onceMs = this.#once.waiting > 0 ? this.#onceMs : Number.POSITIVE_INFINITY;
-    const remoteMs = this.#hasRemote() ? this.#remoteMs : Number.POSITIVE_INFINITY;
     const gossipMs = this.#gossip.waiting > 0 ? this.#gossipMs : Number.POSITIVE_INFINITY;
-    return Math.min(onceMs, remoteMs, gossipMs, this.#compareMs ?? 0, this.#hub.dueMs);
+    return Math.min(this.#onceDueMs, this.#remoteDueMs, gossipMs, this.#compareMs ?? 0, this.#hub.dueMs);
+  }
+
+  get #onceDueMs(): number {
+    if (this.#once.waiting + this.pushes.waiting === 0) return Number.POSITIVE_INFINITY;
+    return this.isDirect ? Math.min(this.#onceMs, this.#earlyMs) : this.#onceMs;
+  }
+
+  get #remoteDueMs(): number {
+    if (this.#unshared.waiting === 0) return this.#hasRemote() ? this.#remoteMs : Number.POSITIVE_INFINITY;
+    return this.isRepaired && this.#peers.size <= DIRECT_MAX ? Math.min(this.#remoteMs, this.#earlyMs) : this.#remoteMs;
+  }
+
+  /** When records may next be sent ahead of the gossip interval. */
+  get #earlyMs(): number {
+    return Math.max(this.#firstMs, this.#port.budget.dueMs, this.#hub.busyUntilMs);
   }
 
   tick(nowMs: number): void {
@@ -213,19 +243,24 @@ export class Spreader {
       for (const zone of remoteZones.values())
         for (const peer of zone.draw(this.#prng, 1)) this.#port.compare(nowMs, peer);
     }
-    if (nowMs >= this.#onceMs && this.#once.waiting > 0) {
-      this.#onceMs = nowMs + gossipMs;
-      this.#sendOnce(nowMs);
-    }
-    if (nowMs >= this.#remoteMs && this.#hasRemote()) {
-      this.#remoteMs = nowMs + gossipMs;
-      for (const [zone, rumors] of this.#remoteZones)
-        if (rumors.waiting > 0) this.#sendRumors(rumors, remoteZones.get(zone)?.draw(this.#prng, 1) ?? []);
-    }
+    if (nowMs >= this.#onceDueMs) this.#sendOnce(nowMs);
+    if (nowMs >= this.#remoteDueMs) this.#sendRemote(nowMs);
     if (nowMs < this.#gossipMs || this.#gossip.waiting === 0) return;
     this.#gossipMs = nowMs + gossipMs;
     if (this.#gossip.waiting > BURST_RECORDS && this.#gossip.shorten()) this.#port.overflowed();
     if (this.#gossip.waiting > 0) this.#sendRumors(this.#gossip, near.draw(this.#prng, fanout));
+  }
+
+  /** Queues a record that no other member of our zone has. */
+  #addForAll(slot: number, entry: StateEntry, isOurs: boolean): void {
+    const isLarge = isSentByName(entry, this.#options.packetBytes);
+    if (this.isDirect && (isLarge || this.#once.waiting >= BURST_RECORDS || this.pushes.waiting > 0)) {
+      if (this.#once.waiting > 0) for (const earlier of this.#once.take()) this.pushes.add(earlier);
+      this.pushes.add(slot);
+    }
+    // Slice leaders forward only packets. If they carried the record's name, all members would fetch it from us.
+    else if (isLarge) this.#addGossip(slot, isOurs);
+    else this.#addOnce(slot);
   }
 
   #addOnce(slot: number): void {
@@ -234,12 +269,40 @@ export class Spreader {
 
   #sendOnce(nowMs: number): void {
     const { near } = this.#peers;
-    const hub = near.size > DIRECT_MAX ? undefined : this.#hub.choose(nowMs);
+    const hub = this.isDirect ? this.#hub.choose(nowMs) : undefined;
     if (hub !== undefined) this.#hub.expect(nowMs, this.#once.slots());
-    const to = hub !== undefined ? [hub] : near.size > DIRECT_MAX ? SLICES : near.names;
+    const to = hub !== undefined ? [hub] : this.isDirect ? near.names : SLICES;
+    if (this.pushes.waiting > 0) this.pushes.release(near.names);
     this.#once.pack(this.#options.packetBytes, PACKETS_MAX, SLICES, (_, packet) =>
       this.#port.send(to, hub === undefined ? RECORDS : BODY.forwarded, packet),
     );
+    if (nowMs < this.#onceMs) this.#spend(nowMs, near.size);
+    this.#onceMs = nowMs + this.#options.gossipMs;
+  }
+
+  /** Only the first copy for another zone is sent early. Further ones follow with the gossip interval. */
+  #sendRemote(nowMs: number): void {
+    const isEarly = nowMs < this.#remoteMs;
+    const slots = this.#unshared.take();
+    if (!isEarly) this.#remoteMs = nowMs + this.#options.gossipMs;
+    for (const [zone, later] of this.#remoteZones) {
+      const peers = this.#peers.remoteZones.get(zone);
+      const now = isEarly ? new RecordRumors(this.#store) : later;
+      for (const slot of slots) now.add(slot, isEarly ? 1 : REMOTE_COPIES);
+      if (!peers || now.waiting === 0) continue;
+      this.#sendRumors(now, peers.draw(this.#prng, 1));
+      if (!isEarly) continue;
+      this.#spend(nowMs, peers.size);
+      for (const slot of slots) later.add(slot, REMOTE_COPIES - 1);
+    }
+  }
+
+  /**
+   * An early send adds one packet per receiver, because the full ones would have been sent anyway. The writers of a map
+   * share one budget, because each of them receives the packets of all others.
+   */
+  #spend(nowMs: number, receivers: number): void {
+    this.#port.budget.spend(nowMs, receivers * (1 + this.#hub.writers(nowMs)));
   }
 
   /**

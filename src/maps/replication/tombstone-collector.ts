@@ -154,7 +154,7 @@ export class TombstoneCollector {
    * True when some member has published a non-empty sum of tombstones for `untilMs` or later, and so waits for ours.
    */
   #othersWait(untilMs: number): boolean {
-    for (const slot of this.#store.group(KEY_SPACE.horizon, NO_GROUP)) {
+    for (const slot of this.#store.values(KEY_SPACE.horizon, NO_GROUP)) {
       const value = this.#store.valueAt(slot);
       const horizon = value && decode(value.payload);
       if (horizon && horizon.untilMs >= untilMs && horizon.sum.count > 0) return true;

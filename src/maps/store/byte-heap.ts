@@ -15,6 +15,8 @@ const SHARED_MAX = 1 << 16;
  */
 export class ByteHeap {
   readonly #pages: (Uint8Array | undefined)[] = [];
+  /** The buffers of the pages. Asking a page for its buffer, as subarray() does, costs more than making a view. */
+  readonly #buffers: (ArrayBufferLike | undefined)[] = [];
   readonly #freePages: number[] = [];
   /** Free blocks by class, as page * PAGE_BYTES + offset. */
   readonly #free: number[][] = [];
@@ -53,6 +55,7 @@ export class ByteHeap {
   free(page: number, at: number, length: number): void {
     if (length > SHARED_MAX) {
       this.#pages[page] = undefined;
+      this.#buffers[page] = undefined;
       this.#freePages.push(page);
       return;
     }
@@ -70,9 +73,14 @@ export class ByteHeap {
     return this.#pages[page] as Uint8Array;
   }
 
+  view(page: number, at: number, length: number): Uint8Array {
+    return new Uint8Array(this.#buffers[page] as ArrayBufferLike, at, length);
+  }
+
   #newPage(bytes: Uint8Array): number {
     const page = this.#freePages.pop() ?? this.#pages.length;
     this.#pages[page] = bytes;
+    this.#buffers[page] = bytes.buffer;
     return page;
   }
 }

@@ -81,7 +81,7 @@ export class CounterFolds {
     const fold = foldOf(entry, rest);
     if (fold === undefined) return [];
     this.#folds.set(latin1(group), fold);
-    return [...this.#store.group(KEY_SPACE.counter, group)].filter((slot) => {
+    return this.#store.group(KEY_SPACE.counter, group).filter((slot) => {
       const held = this.#store.read(slot);
       return this.contains(held, parseKey(held.key) as RecordKey);
     });
@@ -97,7 +97,7 @@ export class CounterFolds {
       const before = this.#folds.get(latin1(name));
       const isReset = before !== undefined && !this.#isPlausible(before);
       const slots = store.group(KEY_SPACE.counter, name);
-      if (slots.size < FOLDED_MIN && !isReset) continue;
+      if (slots.length < FOLDED_MIN && !isReset) continue;
       const untilMs = Math.max(0, knownMs - this.keptMs);
       let { up, down } = before ?? { up: 0, down: 0 };
       let count = 0;

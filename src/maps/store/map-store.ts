@@ -1,4 +1,5 @@
 import { bytesOf, textOf } from '../../util/bytes.ts';
+import { KeyIndex } from '../reads/key-index.ts';
 import type {
   ApplyResult,
   Cover,
@@ -27,6 +28,7 @@ import {
   mayWrite,
   nodeOf,
   parseKey,
+  payloadIn,
   type RecordKey,
   type RecordValue,
   recordKey,
@@ -81,6 +83,7 @@ export class MapStore implements ReconcileStore {
     awakened: 0,
   };
   readonly table: RecordTable;
+  readonly keys: KeyIndex;
   readonly capacity: Capacity;
   readonly tombstones: Tombstones;
   readonly restamper: Restamper;
@@ -96,6 +99,7 @@ export class MapStore implements ReconcileStore {
     this.#options = options;
     this.table = new RecordTable(options.hashKey, options.kernel);
     this.hash = this.table.hash;
+    this.keys = new KeyIndex(this.table, this.#sets);
     this.capacity = new Capacity(options.limits);
     this.tombstones = new Tombstones(this, this.#sets.ended, (slot) => this.#drop(slot), options.dormantMax);
     this.index = this.table.index;
@@ -147,15 +151,15 @@ export class MapStore implements ReconcileStore {
     checkValue(this.#options.limits, payload.length);
     const slot = this.table.find(key);
     const before = replaced[0] ? this.table.find(replaced[0]) : slot;
-    if (this.#isValue(before)) this.capacity.checkGrowth(payload.length - (payloadOf(this.read(before))?.length ?? 0));
+    if (this.#isValue(before)) this.capacity.checkGrowth(payload.length - payloadIn(this.table.value(before)).length);
     else this.capacity.checkAddition(parseKey(key) as RecordKey, key.length + payload.length + VALUE_HEAD_BYTES);
     this.#write(key, slot, KIND.value, payload, expiresMs);
     this.remove(replaced);
   }
 
   /** Writes a tombstone for each key, even one without a value, because an earlier write may still be on its way. */
-  remove(keys: readonly Uint8Array[]): void {
-    for (const key of keys) this.#write(key, this.table.find(key), KIND.tombstone, NO_PAYLOAD, 0);
+  remove(keys: readonly Uint8Array[], payload: Uint8Array = NO_PAYLOAD): void {
+    for (const key of keys) this.#write(key, this.table.find(key), KIND.tombstone, payload, 0);
     this.tombstones.bound();
     this.#options.written?.();
   }
@@ -210,14 +214,29 @@ export class MapStore implements ReconcileStore {
 
   /** The value in a slot, as a view. */
   valueAt(slot: number): RecordValue | undefined {
-    if (this.table.kind(slot) !== KIND.value) return undefined;
-    const value = decodeValue(this.read(slot).value);
-    return value && (value.expiresMs === 0 || value.expiresMs > this.wallMs) ? value : undefined;
+    return this.hasValueAt(slot) ? decodeValue(this.table.value(slot)) : undefined;
   }
 
-  /** The slots of a key group (see RecordKey), tombstones included. Do not write to the store while iterating. */
-  group(space: Space, group: Uint8Array): ReadonlySet<number> {
+  /** Like valueAt(), without decoding the value. */
+  hasValueAt(slot: number): boolean {
+    if (!this.table.has(slot) || this.table.kind(slot) !== KIND.value) return false;
+    const expiresMs = expiryOf(this.table.value(slot));
+    return expiresMs === 0 || expiresMs > this.wallMs;
+  }
+
+  /** The slots of a key group (see RecordKey), tombstones included. */
+  group(space: Space, group: Uint8Array): number[] {
     return this.#sets.group(space, group);
+  }
+
+  /** The slots of a key group's values, which may have expired. Do not write to the store while iterating. */
+  values(space: Space, group: Uint8Array): ReadonlySet<number> {
+    return this.#sets.values(space, group);
+  }
+
+  /** The number of elements in a set. */
+  elements(set: Uint8Array): number {
+    return this.#sets.elements(set);
   }
 
   /** Slots of the values of a register, or of one element of a set. Do not write while iterating. */
@@ -225,7 +244,7 @@ export class MapStore implements ReconcileStore {
     return this.#sets.versions(space, group, element);
   }
 
-  /** The key groups (see RecordKey) in `space` that have records, such as the names of all sets. */
+  /** The key groups (see RecordKey) in `space` that have values, such as the names of all sets. */
   groupsOf(space: Space): Uint8Array[] {
     return [...this.#sets.groupIds()].flatMap((id) => (id.charCodeAt(0) === space ? [unlatin1(id.slice(3))] : []));
   }
@@ -380,6 +399,7 @@ export class MapStore implements ReconcileStore {
     // not become a tombstone, so it counts as a value until sweep() drops it.
     const isEnd =
       isTimed && key.space !== KEY_SPACE.horizon ? hasEnded(entry, this.wallMs) : entry.kind === KIND.tombstone;
+    this.keys.list(put, entry.key, entry.kind === KIND.value);
     this.#index(put, key, entry, isEnd);
     if (key.space === KEY_SPACE.counter) for (const folded of this.folds.note(entry, key)) this.#drop(folded);
     this.#options.stored?.(put, entry, origin);
@@ -388,11 +408,13 @@ export class MapStore implements ReconcileStore {
 
   #index(slot: number, key: RecordKey, entry: StateEntry, isEnd: boolean): void {
     this.#sets.add(slot, key, entry, isEnd);
+    this.keys.count(1, entry, isEnd);
     this.capacity.count(1, key, bytesIn(entry), isEnd);
   }
 
   #unindex(slot: number, key: RecordKey, entry: StateEntry): void {
     this.capacity.count(-1, key, bytesIn(entry), !this.#isValue(slot));
+    this.keys.count(-1, entry, !this.#isValue(slot));
     this.#sets.remove(slot, key, entry);
   }
 
@@ -562,7 +584,7 @@ export class MapStore implements ReconcileStore {
 
   /** Makes our own records from a snapshot belong to this process. */
   adopt(): void {
-    for (const slot of [...this.group(KEY_SPACE.own, bytesOf(this.node))]) {
+    for (const slot of this.group(KEY_SPACE.own, bytesOf(this.node))) {
       const held = this.read(slot);
       if (!this.#isValue(slot) || this.#writers.has(held.writer)) continue;
       const { payload, expiresMs } = decodeValue(held.value) as RecordValue;
@@ -573,6 +595,7 @@ export class MapStore implements ReconcileStore {
   #drop(slot: number): void {
     const entry = this.read(slot);
     this.#unindex(slot, parseKey(entry.key) as RecordKey, entry);
+    this.keys.list(slot, entry.key, false);
     this.table.drop(slot);
   }
 
@@ -601,7 +624,7 @@ function bytesIn({ key, value }: StateEntry): number {
 }
 
 function payloadOf({ kind, value }: StateEntry): Uint8Array | undefined {
-  return kind === KIND.value ? decodeValue(value)?.payload.slice() : undefined;
+  return kind === KIND.value ? payloadIn(value).slice() : undefined;
 }
 
 function unlatin1(text: string): Uint8Array {

@@ -10,7 +10,7 @@ export interface OwnRecords extends Pick<ReconcileStore, 'apply'> {
   readonly clock: HybridClock;
   readonly table: RecordTable;
   all(): Iterable<number>;
-  group(space: Space, group: Uint8Array): ReadonlySet<number>;
+  group(space: Space, group: Uint8Array): number[];
   groupsOf(space: Space): Uint8Array[];
   read(slot: number): StateEntry;
   valueAt(slot: number): RecordValue | undefined;

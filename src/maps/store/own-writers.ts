@@ -7,6 +7,8 @@ export class OwnWriters {
   readonly #log: WriterLogView;
   readonly #sequences = new Map<string, number>();
   #generation: number;
+  /** The names of this generation: for shared records, and for those that the node owns. */
+  #names: readonly [string, string] | undefined;
 
   constructor(node: string, generation: number, log: WriterLogView) {
     this.#node = node;
@@ -16,7 +18,8 @@ export class OwnWriters {
 
   /** Writer name and sequence of the next write in a space. */
   next(space: Space, wallMs: number): { readonly writer: string; readonly sequence: number } {
-    const writer = writerOf(this.#node, this.#generation, space === KEY_SPACE.own || space === KEY_SPACE.horizon);
+    this.#names ??= [writerOf(this.#node, this.#generation, false), writerOf(this.#node, this.#generation, true)];
+    const writer = this.#names[space === KEY_SPACE.own || space === KEY_SPACE.horizon ? 1 : 0];
     const written = this.#sequences.get(writer) ?? 0;
     const seen = this.#log.version(writer);
     if (Math.max(seen?.max ?? 0, seen?.ahead.at(-1) ?? 0) <= written) return { writer, sequence: written + 1 };
@@ -24,6 +27,7 @@ export class OwnWriters {
     // as already seen, so switch to a new writer name. This happens when a member is malicious, or when this machine
     // was restored from an old state.
     this.#generation = Math.max(wallMs, this.#generation + 1);
+    this.#names = undefined;
     return this.next(space, wallMs);
   }
 

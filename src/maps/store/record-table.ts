@@ -104,18 +104,29 @@ export class RecordTable {
   read(slot: number): StateEntry {
     const { numbers, words, writers } = this.#pages[slot >>> PAGE_BITS] as Page;
     const at = (slot & MASK) * WORD.stride;
-    const heap = this.#heap.bytes(words[at + WORD.heapPage] as number);
-    const from = words[at + WORD.heapAt] as number;
-    const middle = from + (words[at + WORD.keyLength] as number);
+    const page = words[at + WORD.heapPage] as number;
     return {
-      key: heap.subarray(from, middle),
+      key: this.#heap.view(page, words[at + WORD.heapAt] as number, words[at + WORD.keyLength] as number),
       writer: writers[slot & MASK] as string,
       sequence: numbers[(at >> 1) + NUMBER.sequence] as number,
       timeMs: numbers[(at >> 1) + NUMBER.timeMs] as number,
       counter: words[at + WORD.counter] as number,
       kind: words[at + WORD.kind] as number,
-      value: heap.subarray(middle, middle + (words[at + WORD.valueLength] as number)),
+      value: this.value(slot),
     };
+  }
+
+  /** The value of read(). */
+  value(slot: number): Uint8Array {
+    const { words } = this.#pages[slot >>> PAGE_BITS] as Page;
+    const at = (slot & MASK) * WORD.stride;
+    const from = (words[at + WORD.heapAt] as number) + (words[at + WORD.keyLength] as number);
+    return this.#heap.view(words[at + WORD.heapPage] as number, from, words[at + WORD.valueLength] as number);
+  }
+
+  /** A number that no other record of this table has had or will have; 0 for a free slot. */
+  version(slot: number): number {
+    return this.recent.stampOf(slot);
   }
 
   sequence(slot: number): number {

@@ -1,4 +1,5 @@
 import { bytesOf, concatBytes, textOf } from '../../util/bytes.ts';
+import { Slab } from '../../util/slab.ts';
 import { MessageReader, MessageWriter } from '../reconcile/codec.ts';
 import type { StateEntry } from '../reconcile/port.ts';
 import { recurringLatin1, recurringText } from '../recurring-text.ts';
@@ -70,9 +71,27 @@ export class RecordKey {
   }
 }
 
+/**
+ * The table copies keys and values, so they need no buffers of their own. Each map keeps its last key, and with it that
+ * key's slab, which is therefore small.
+ */
+const [keys, values] = [new Slab(512), new Slab(8192)];
+
+function allocate(slab: Slab, length: number): Uint8Array {
+  return length <= slab.lengthMax ? slab.take(length) : new Uint8Array(length);
+}
+
 export function recordKey(space: Space, group: Uint8Array, rest: Uint8Array): Uint8Array {
-  if (space === KEY_SPACE.shared) return concatBytes([Uint8Array.of(space), rest]);
-  return concatBytes([Uint8Array.of(space, group.length & 255, group.length >>> 8), group, rest]);
+  const restAt = space === KEY_SPACE.shared ? 1 : GROUP_AT + group.length;
+  const key = allocate(keys, restAt + rest.length);
+  key[0] = space;
+  if (space !== KEY_SPACE.shared) {
+    key[1] = group.length;
+    key[2] = group.length >>> 8;
+    key.set(group, GROUP_AT);
+  }
+  key.set(rest, restAt);
+  return key;
 }
 
 /** Parses a record's key. Returns undefined when it is not a valid key of a map. */
@@ -190,17 +209,31 @@ export interface RecordValue {
 /** The maximum size of a value's head (the flags, expiry time and `base` stamp before the payload), bytes. */
 export const VALUE_HEAD_BYTES = 20;
 
+const valueHead = new MessageWriter();
+
 export function encodeValue({ expiresMs, base, payload }: RecordValue): Uint8Array {
   const hasBase = base.timeMs > 0;
-  const out = new MessageWriter(payload.length + VALUE_HEAD_BYTES);
+  const out = valueHead;
+  out.length = 0;
   out.byte((expiresMs > 0 ? FLAG.expires : 0) | (hasBase ? FLAG.base : 0));
   if (expiresMs > 0) out.varint(expiresMs);
   if (hasBase) {
     out.varint(base.timeMs);
     out.varint(base.counter);
   }
-  out.bytes(payload);
-  return out.toBytes();
+  const value = allocate(values, out.length + payload.length);
+  value.set(out.written);
+  value.set(payload, out.length);
+  return value;
+}
+
+/** The payload of a valid value, as a view. */
+export function payloadIn(value: Uint8Array): Uint8Array {
+  const flags = value[0] as number;
+  let at = 1;
+  for (let varints = (flags & FLAG.expires ? 1 : 0) + (flags & FLAG.base ? 2 : 0); varints > 0; at++)
+    if ((value[at] ?? 0) < 128) varints--;
+  return value.subarray(at);
 }
 
 /** When a value expires, as in RecordValue.expiresMs; -1 when its head is invalid. Allocates nothing. */

@@ -1,6 +1,7 @@
 import { latin1 } from '../../util/bytes.ts';
 import type { StateEntry } from '../reconcile/port.ts';
 import { expiryOf, groupKey, KEY_SPACE, parseElement, type RecordKey, type Space } from './record.ts';
+import { KIND } from './record-table.ts';
 
 /** Expiry times are grouped by second. */
 const SECOND_MS = 1000;
@@ -12,6 +13,10 @@ class SlotsBy<Id> {
 
   ids(): IterableIterator<Id> {
     return this.#sets.keys();
+  }
+
+  has(id: Id): boolean {
+    return this.#sets.has(id);
   }
 
   get(id: Id): ReadonlySet<number> {
@@ -37,8 +42,11 @@ class SlotsBy<Id> {
  * deleted or expired ("ended"), and by the second in which they will expire.
  */
 export class SlotSets {
-  /** The slots of the records in each key group, by groupId. Shared keys, which are most of a map, are not indexed. */
-  readonly #groups = new SlotsBy<string>();
+  /** The values and the tombstones of each key group, by groupId. Shared keys, which are most of a map, have no group. */
+  readonly #values = new SlotsBy<string>();
+  readonly #tombstones = new SlotsBy<string>();
+  /** The number of elements of each set, by groupId. */
+  readonly #elements = new Map<string, number>();
   /** The slots of the values (not tombstones) of each register and of each set element, by versionsId(). */
   readonly #versions = new SlotsBy<string>();
   /**
@@ -54,8 +62,17 @@ export class SlotSets {
   }
 
   /** The slots of all records in a key group (RecordKey.group), including tombstones. */
-  group(space: Space, group: Uint8Array): ReadonlySet<number> {
-    return this.#groups.get(groupKey(space, group).groupId);
+  group(space: Space, group: Uint8Array): number[] {
+    const { groupId } = groupKey(space, group);
+    return [...this.#values.get(groupId), ...this.#tombstones.get(groupId)];
+  }
+
+  values(space: Space, group: Uint8Array): ReadonlySet<number> {
+    return this.#values.get(groupKey(space, group).groupId);
+  }
+
+  elements(set: Uint8Array): number {
+    return this.#elements.get(groupKey(KEY_SPACE.set, set).groupId) ?? 0;
   }
 
   /** The slots of a register's current values or, given `element`, of the records that add that element to a set. */
@@ -63,25 +80,48 @@ export class SlotSets {
     return this.#versions.get(groupKey(space, group).groupId + (element ? latin1(element) : ''));
   }
 
-  /** The RecordKey.groupId of all groups. */
+  /** The RecordKey.groupId of all groups that have values. */
   groupIds(): IterableIterator<string> {
-    return this.#groups.ids();
+    return this.#values.ids();
   }
 
   /** Adds a record that was stored in a slot. `hasEnded`: it is a tombstone, or has expired. */
-  add(slot: number, key: RecordKey, { timeMs, value }: StateEntry, hasEnded: boolean): void {
-    if (key.space !== KEY_SPACE.shared) this.#groups.add(key.groupId, slot);
+  add(slot: number, key: RecordKey, { kind, timeMs, value }: StateEntry, hasEnded: boolean): void {
+    if (key.space !== KEY_SPACE.shared) this.#groupsOf(kind).add(key.groupId, slot);
     if (hasEnded) this.#ended.set(slot, Math.max(timeMs, expiryOf(value)));
-    else if (hasVersions(key)) this.#versions.add(versionsId(key), slot);
+    else if (hasVersions(key)) this.#changeVersions('add', key, slot);
     if (!hasEnded && expiryOf(value) > 0) this.#endings.add(secondOf(value), slot);
   }
 
   /** Call this before the record in a slot is removed or replaced. */
-  remove(slot: number, key: RecordKey, { value }: StateEntry): void {
-    if (key.space !== KEY_SPACE.shared) this.#groups.remove(key.groupId, slot);
+  remove(slot: number, key: RecordKey, { kind, value }: StateEntry): void {
+    if (key.space !== KEY_SPACE.shared) this.#groupsOf(kind).remove(key.groupId, slot);
     if (this.#ended.delete(slot)) return;
-    if (hasVersions(key)) this.#versions.remove(versionsId(key), slot);
+    if (hasVersions(key)) this.#changeVersions('remove', key, slot);
     if (expiryOf(value) > 0) this.#endings.remove(secondOf(value), slot);
+  }
+
+  #groupsOf(kind: number): SlotsBy<string> {
+    return kind === KIND.value ? this.#values : this.#tombstones;
+  }
+
+  #changeVersions(change: 'add' | 'remove', key: RecordKey, slot: number): void {
+    const id = versionsId(key);
+    const before = Number(this.#versions.has(id));
+    this.#versions[change](id, slot);
+    if (key.space !== KEY_SPACE.set) return;
+    const { groupId } = key;
+    const count = (this.#elements.get(groupId) ?? 0) + Number(this.#versions.has(id)) - before;
+    if (count > 0) this.#elements.set(groupId, count);
+    else this.#elements.delete(groupId);
+  }
+
+  /** The slots of the values that are not ended yet, and that expire in the second of `wallMs` or before it. */
+  endingBy(wallMs: number): number[] {
+    const slots: number[] = [];
+    for (const second of this.#endings.ids())
+      if (second * SECOND_MS <= wallMs) for (const slot of this.#endings.get(second)) slots.push(slot);
+    return slots;
   }
 
   get hasEndings(): boolean {
@@ -98,9 +138,7 @@ export class SlotSets {
     if (second === before) return slots;
     this.#sweptSecond = second;
     if (second < before) for (const [slot, endMs] of this.#ended) if (endMs > wallMs) slots.push(slot);
-    for (const due of this.#endings.ids())
-      if (due < second) for (const slot of this.#endings.get(due)) slots.push(slot);
-    return slots;
+    return slots.concat(this.endingBy(wallMs - SECOND_MS));
   }
 }
 

@@ -41,6 +41,8 @@ export interface Arrival {
   readonly nowMs: number;
   readonly peer: string;
   readonly by: 'slices' | 'gossip' | 'exchange' | 'forward';
+  /** True for an exchange that brings many records (replication/download.ts). */
+  readonly isDownload?: boolean;
 }
 
 /** Where a record comes from: a write of this node, a snapshot or an earlier replica of this node, or another member. */

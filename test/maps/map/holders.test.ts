@@ -3,7 +3,7 @@ import { expect, it } from 'vitest';
 import { encodeMixed, parseMixed } from '../../../src/cluster/leaf/request.ts';
 import { askCore, readThrough } from '../../../src/sim/soak/leaf-reader.ts';
 import { checkIdleAsync } from '../../../src/sim/trial/idle.ts';
-import { bytesOf } from '../../../src/util/bytes.ts';
+import { bytesOf, concatBytes } from '../../../src/util/bytes.ts';
 import { LONG } from '../../helpers/long.ts';
 import { programs, range, text } from './simulated.ts';
 
@@ -116,6 +116,22 @@ it('a write whose answer is lost does not overwrite the next one when it is repe
   };
   await Promise.all(['1', '2', '3'].map(write));
   expect([text(map.get('k')), map.stats.written]).toEqual(['3', 6]);
+});
+
+it.each([1, 2])('a delete whose answer is lost returns true when it is repeated, with %d holders', async (count) => {
+  const { sim, clusters } = await programs(['a', 'b', 'c']);
+  const maps = clusters.slice(0, count).map((cluster) => cluster.map('m'));
+  const remove = async () => parseMixed(await clusters[2].requestMap({ do: 'delete', map: 'm', key: 'k' })).head;
+  await clusters[2].requestMap({ do: 'set', map: 'm', key: 'k' }, bytesOf('v'));
+  const { driver } = sim.node('c').maps;
+  const { onRemote } = driver;
+  let answers = 0;
+  driver.onRemote = (from, body) => ++answers === 1 || onRemote(from, body);
+  expect([await remove(), answers]).toEqual([true, 2]);
+  const restored = sim.map('c', 'm');
+  restored.restore(concatBytes([...sim.map('a', 'm').snapshot()]));
+  expect([restored.size, restored.stats.tombstones]).toEqual([0, 1]);
+  expect([await remove(), maps[0].has('k')]).toEqual([false, false]);
 });
 
 it('a malformed request is refused whole', async () => {

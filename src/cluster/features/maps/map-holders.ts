@@ -6,7 +6,7 @@ import { ERROR_CODES, HearsayError } from '../../../util/errors.ts';
 import { stopped } from '../../bridge/abort.ts';
 import { isRecord } from '../../input/checks.ts';
 import { encodeMixed, parseMixed, piecesOf } from '../../leaf/request.ts';
-import { isMapRequest, isWrite, type MapRequest } from './map-requests.ts';
+import { deleteToken, isMapRequest, isWrite, type MapRequest } from './map-requests.ts';
 import { MapWrites } from './map-writes.ts';
 
 /** The time limit of a request, ms. */
@@ -78,7 +78,7 @@ export class MapHolders {
       const pending: Pending = {
         id: ++this.#lastId,
         request,
-        value: Uint8Array.from(value),
+        value: request.do === 'delete' ? deleteToken(this.#driver.node, this.#lastId) : Uint8Array.from(value),
         beganMs: this.#clock.now(),
         asked: new Set(),
         awaited: new Set(),

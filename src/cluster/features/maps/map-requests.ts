@@ -1,7 +1,9 @@
 // What a leaf or an operator can ask of a member that holds a map. Requests and answers use encodeMixed().
 import type { MapOptions } from '../../../maps/map-options.ts';
+import { bytesOf } from '../../../util/bytes.ts';
 import { invalidArgument } from '../../../util/error-helpers.ts';
 import { HearsayError } from '../../../util/errors.ts';
+import { HASH_START, hashBytes } from '../../../util/hash.ts';
 import { isRecord } from '../../input/checks.ts';
 import { encodeMixed, type LeafRequest } from '../../leaf/request.ts';
 import type { ClusterMap } from './map.ts';
@@ -10,6 +12,7 @@ import type { ClusterMap } from './map.ts';
 export const ENTRIES_BYTES_MAX = 1024 * 1024;
 /** The size limit of a list of keys, which has to fit into one message of the layer `maps`. */
 const KEYS_BYTES_MAX = 16 * 1024 * 1024;
+const TOKEN_BYTES = 8;
 
 export type MapRequest =
   | Extract<LeafRequest, { readonly map: string }>
@@ -34,7 +37,15 @@ export function isWrite(request: MapRequest): boolean {
   return request.do === 'set' || request.do === 'delete';
 }
 
-/** Runs a request, and returns its answer. `value` is the value of a `set`. */
+/** Identifies a member's `delete` across its repetitions. */
+export function deleteToken(member: string, id: number): Uint8Array {
+  const [name, token] = [bytesOf(member), new DataView(new ArrayBuffer(TOKEN_BYTES))];
+  token.setUint32(0, hashBytes(HASH_START, name, 0, name.length));
+  token.setUint32(4, id);
+  return new Uint8Array(token.buffer);
+}
+
+/** Runs a request, and returns its answer. `value` is the value of a `set`, or the token of a `delete`. */
 export function answerFrom({ map, options }: HeldMap, request: MapRequest, value: Uint8Array): Uint8Array {
   switch (request.do) {
     case 'get': {
@@ -45,7 +56,7 @@ export function answerFrom({ map, options }: HeldMap, request: MapRequest, value
       map.set(request.key, value, { ttlMs: request.ttlMs });
       return encodeMixed(true);
     case 'delete':
-      return encodeMixed(map.delete(request.key));
+      return encodeMixed(value.length === TOKEN_BYTES ? map.deleteFor(value, request.key) : map.delete(request.key));
     case 'entries':
       return entriesOf(map, request.prefix);
     case 'keys': {

@@ -74,8 +74,8 @@ export interface ClusterMapEvents {
  * services.on('change', ({ type, key }) => console.log(type, key));
  * ```
  *
- * Reads and writes are local and synchronous. Other members get a write within some tenths of a
- * second. Writes that get lost, in a partition or a restart, are repaired by anti-entropy. Values are bytes;
+ * Reads and writes are local and synchronous. A write is sent at once, or batched when many members write.
+ * Writes that get lost, in a partition or a restart, are repaired by anti-entropy. Values are bytes;
  * strings are written as UTF-8.
  */
 export class ClusterMap extends EventEmitter<ClusterMapEvents> {
@@ -149,6 +149,11 @@ export class ClusterMap extends EventEmitter<ClusterMapEvents> {
     return this.#map.delete(key);
   }
 
+  /** @internal See ReplicatedMap.deleteFor(). */
+  deleteFor(token: Uint8Array, key: string): boolean {
+    return this.#map.deleteFor(token, key);
+  }
+
   /** Keys and copies of their values, optionally only keys that begin with `prefix`, in no special order. */
   entries(options?: { readonly prefix?: string | undefined }): IterableIterator<[key: string, value: Uint8Array]> {
     return this.#map.entries(options);
@@ -169,10 +174,7 @@ export class ClusterMap extends EventEmitter<ClusterMapEvents> {
     return this.#map.entries();
   }
 
-  /**
-   * The number of shared keys, which are the keys that every node may write. They are counted at each call, so this is
-   * O(n).
-   */
+  /** The number of shared keys, which are the keys that every node may write. */
   get size(): number {
     return this.#map.size;
   }

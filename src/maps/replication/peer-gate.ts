@@ -1,20 +1,22 @@
-/** Maximum number of exchanges that the maps of a node open with one member at once, of their own accord. */
-const RUNNING_MAX = 32;
-
-/** Opens an exchange, and calls `done` when it has ended. */
+/** Begins an exchange or a message, and calls `done` when it has ended. */
 type Start = (done: () => void) => void;
 
 /**
- * Keeps many maps from comparing with one member all at once, as they would after a start or a partition. Each member
- * has a queue of its own, so a silent one holds up no other. A queue has at most one entry per map.
+ * Keeps many maps from turning to one member all at once, as they would after a start or a partition. Each member has a
+ * queue of its own, so a silent one holds up no other. A queue has at most one entry per map.
  */
-export class ExchangeGate {
+export class PeerGate {
+  readonly #runningMax: number;
   readonly #queues = new Map<string, { running: number; readonly waiting: Map<object, Start> }>();
+
+  constructor(runningMax: number) {
+    this.#runningMax = runningMax;
+  }
 
   enter(peer: string, map: object, start: Start): void {
     const queue = this.#queues.get(peer) ?? { running: 0, waiting: new Map() };
     this.#queues.set(peer, queue);
-    if (queue.running >= RUNNING_MAX) {
+    if (queue.running >= this.#runningMax) {
       queue.waiting.set(map, start);
       return;
     }
@@ -34,7 +36,7 @@ export class ExchangeGate {
     this.#queues.get(peer)?.waiting.clear();
   }
 
-  /** Drops the waiting exchanges of a map that has ended. */
+  /** Drops what waits for a map that has ended. */
   forgetMap(map: object): void {
     for (const { waiting } of this.#queues.values()) waiting.delete(map);
   }
