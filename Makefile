@@ -206,6 +206,9 @@ changes: build ## Packets and time for each kind of change, simulated (10 minute
 maps: build ## Maps in use, simulated: size after a week, time of a write, steady writers (8 minutes; ARGS="--days 1")
 	@$(NODE_TS) --expose-gc bench/state/over-time.ts $(ARGS)
 
+map-speed: build out/pubsub/package.json ## Maps beside Redis: latency, CPU time, a new replica, reads (2 minutes; needs redis-server)
+	@$(NODE_TS) bench/state/speed.ts $(ARGS)
+
 many-maps: build ## Two members with 10 to 1,000 maps: CPU and memory to replicate them, CPU per write (4 minutes)
 	@$(NODE_TS) --expose-gc bench/state/many-maps.ts
 

@@ -2,14 +2,14 @@
 // `nats-server`. --write puts the table into docs/performance.md.
 //
 //   [--processes 3,12] [--bytes 100,2000,16000] [--rounds 3] [--buses publish,Redis,NATS,broadcast,unacked] [--write]
-import { type ChildProcess, fork, spawn } from 'node:child_process';
+import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';
-import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { methodLine, writeBetween } from '../../scripts/markers.mjs';
 import { freePort } from '../../scripts/programs.mjs';
 import { cpuUsOf } from '../cpu-time.ts';
+import { children, startServer } from '../servers.ts';
 import { sized } from '../size.ts';
 import { median, quantile } from '../statistics.ts';
 import type { Addresses } from './buses.ts';
@@ -39,28 +39,11 @@ const { values } = parseArgs({
     write: { type: 'boolean' },
   },
 });
-const children = new Set<ChildProcess>();
-process.once('exit', () => {
-  for (const child of children) child.kill();
-});
 
 function numbersOf(name: 'processes' | 'bytes' | 'rounds', least: number): number[] {
   const list = values[name].split(',').map(Number);
   if (list.every((number) => Number.isInteger(number) && number >= least)) return list;
   throw new Error(`--${name}: expected whole numbers from ${least} up, got ${values[name]}`);
-}
-
-/** Resolves with the server's version when it is ready. */
-async function startServer(command: string, args: string[], output: 'stdout' | 'stderr'): Promise<string> {
-  const server = spawn(command, args);
-  await once(server, 'spawn').catch(() => Promise.reject(new Error(`cannot start ${command}; install that package`)));
-  children.add(server);
-  let version = '';
-  for await (const line of createInterface(server[output])) {
-    version ||= /version[=: ]+(\d+\.\d+\.\d+)/i.exec(line)?.[1] ?? '';
-    if (/ready to accept|server is ready/i.test(line)) return version;
-  }
-  throw new Error(`${command} has ended`);
 }
 
 async function startProcess(index: number, count: number, addresses: Addresses): Promise<[ChildProcess, string]> {

@@ -79,6 +79,7 @@ function ci(): Check[] {
     ...heavy.map((name) => suite(name, 'busy', { after: 'test-long-system' })),
     row('tiny-fast-sockets', 'busy', 10, make('fast-sockets', '--part rest --nodes 10')),
     row('tiny-sockets', 'busy', 20, make('calls socket-io actors alarms many-maps BENCH_SMOKE=1')),
+    row('tiny-map-speed', 'busy', 10, make('map-speed BENCH_SMOKE=1')),
     row('tiny-pubsub', 'busy', 10, make('pubsub BENCH_SMOKE=1', '--processes 3 --bytes 100 --rounds 1')),
   ];
 }
@@ -144,6 +145,7 @@ function figures(): Check[] {
     figure('socket-io', 'alone', [...MESSAGES, 'src/socket-io']),
     figure('bench', 'alone', [...MEMBERSHIP, ...MAPS, 'src/cluster', 'src/transport'], '', 'program'),
     figure('detection', 'alone', [...MEMBERSHIP, 'src/loadtest', 'src/transport'], '--runs 3'),
+    figure('map-speed', 'alone', MAPS),
     figure('pubsub', 'alone', MESSAGES),
     figure('services', 'alone', [...MEMBERSHIP, ...MAPS], '--instances 1000', 'founding-sockets'),
     // Its table has the CPU time of the simulation.
