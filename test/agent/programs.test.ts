@@ -1,8 +1,10 @@
 // @module-tag long
+
 import { expect, test, vi } from 'vitest';
 import { actors, CallRefused } from '../../src/actors/index.ts';
 import { programRoutes } from '../../src/agent/api/programs.ts';
 import { shardsRoute } from '../../src/agent/api/shards.ts';
+import { metricsRoutes } from '../../src/agent/metrics/routes.ts';
 import { shardHealthMetrics } from '../../src/agent/metrics/shards.ts';
 import { Programs } from '../../src/agent/programs.ts';
 import { ShardHealth } from '../../src/agent/shard-health.ts';
@@ -157,4 +159,23 @@ test('a reader of a topic gets what is published, and its gaps are shown and cou
   await sim.runAsync(30_000);
   expect([await next(), await next()]).toMatchObject([{ from: 'a', data: 'apple' }, { kind: 'gap' }]);
   expect((await agent.programs.read()).topics[0].gaps).toBeGreaterThan(0);
+});
+
+test('a reader of a prefix gets each topic by name, which the metrics without authentication omit', async () => {
+  const { sim, agent, a } = await start();
+  const route = programRoutes(agent).find(({ path }) => path === '/v1/hearsay/topic');
+  const { body } = await route.handle({
+    caller: new AbortController(),
+    query: new URLSearchParams('name=room.&prefix'),
+  });
+  await body.next();
+  await a.publish('room.ada', 'hello');
+  await sim.runAsync(100);
+  expect(JSON.parse((await body.next()).value)).toMatchObject({ topic: 'room.ada', data: 'hello' });
+  const rest = { settings: {}, files: { problems: [] }, catalog: { health: { all: [] } }, metricSources: [] };
+  const context = { ...agent, ...rest, version: '1', startedAt: new Date() };
+  const read = async (isPublic) => (await metricsRoutes(context, isPublic)[0].handle({})).body;
+  expect(await read(false)).toContain('room.ada');
+  expect(await read(true)).not.toContain('room.');
+  expect(await read(true)).toContain('hearsay_all_topics_messages_total{direction="received"} 1');
 });

@@ -21,6 +21,7 @@ export type TopicLine =
       /** Milliseconds since 1970. */
       readonly at: number;
       readonly from: string;
+      readonly topic?: string;
       readonly encoding: 'utf8' | 'base64';
       readonly data: string;
     };
@@ -51,19 +52,28 @@ export function programRoutes({ cluster, programs }: AgentContext): readonly Rou
       path: '/v1/hearsay/topic',
       access: 'read',
       summary: 'Subscribes to a topic, and streams its messages.',
-      query: { name: 'The topic.' },
+      query: {
+        name: 'The topic.',
+        prefix: 'Follow all topics that begin with the name. Each message then has a `topic`.',
+      },
       handle: ({ caller: { signal }, query }) =>
         refusing(async () => {
           const topic = query.get('name') ?? '';
-          return jsonLines(topicLines(cluster, topicArgument(topic), signal));
+          return jsonLines(topicLines(cluster, topicArgument(topic), query.has('prefix'), signal));
         }),
     },
   ];
 }
 
-async function* topicLines(cluster: Cluster, topic: string, signal: AbortSignal): AsyncGenerator<TopicLine> {
+async function* topicLines(
+  cluster: Cluster,
+  topic: string,
+  prefix: boolean,
+  signal: AbortSignal,
+): AsyncGenerator<TopicLine> {
   if (signal.aborted) return;
-  const unsubscribe = cluster.subscribe(topic, (message) => lines.push(lineOf(message)), {
+  const unsubscribe = cluster.subscribe(topic, (message) => lines.push(lineOf(message, prefix)), {
+    prefix,
     onGap: ({ reason }) => lines.push({ kind: 'gap', reason }),
   });
   const bytesOf = (line: TopicLine): number => (line.kind === 'message' ? line.data.length : 0);
@@ -78,7 +88,14 @@ async function* topicLines(cluster: Cluster, topic: string, signal: AbortSignal)
   }
 }
 
-function lineOf({ from, data }: TopicMessage): TopicLine {
+function lineOf({ from, topic, data }: TopicMessage, namesTopic: boolean): TopicLine {
   const encoding = isUtf8(data) ? 'utf8' : 'base64';
-  return { kind: 'message', at: Date.now(), from, encoding, data: Buffer.from(data).toString(encoding) };
+  return {
+    kind: 'message',
+    at: Date.now(),
+    from,
+    ...(namesTopic && { topic }),
+    encoding,
+    data: Buffer.from(data).toString(encoding),
+  };
 }

@@ -9,14 +9,17 @@ import { metricsToJson } from './json.ts';
 import { serviceMetrics } from './services.ts';
 import { shardHealthMetrics } from './shards.ts';
 
-/** Serves the metrics at `/metrics`, and at the path that Consul uses for them. */
-export function metricsRoutes(context: AgentContext): Route[] {
+/**
+ * Serves the metrics at `/metrics`, and at the path that Consul uses for them. Topics often have a user's id in
+ * their name, so an address that `isPublic` shows only their total.
+ */
+export function metricsRoutes(context: AgentContext, isPublic = false): Route[] {
   const read = async (): Promise<Metric[]> => {
     const stats = await context.cluster.stats();
     const like = context.settings['metricsCompat']?.value as CompatName | undefined;
     return [
       ...agentMetrics(context),
-      ...clusterMetrics(stats),
+      ...clusterMetrics(isPublic ? { ...stats, topics: stats.topics?.slice(0, 1) ?? [] } : stats),
       gauge('hearsay_leaves', 'Leaves that are attached to this node.', await countLeaves(context.cluster)),
       ...zoneMetrics(await context.cluster.zones()),
       gauge('hearsay_unsaved_files', 'Files of the agent that cannot be written.', context.files.problems.length),

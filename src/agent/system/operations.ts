@@ -96,7 +96,7 @@ export class Operations {
    * connect from other machines without one. So it serves only data that reveals nothing about individual members.
    */
   async #listen(address: string): Promise<void> {
-    const routes = [...healthRoutes(this.#agent), ...metricsRoutes(this.#agent)];
+    const routes = [...healthRoutes(this.#agent), ...metricsRoutes(this.#agent, true)];
     const options = {
       addresses: addressesOf(address),
       routes: routes.map((route) => ({ ...route, access: 'open' as const })),

@@ -6,7 +6,7 @@ import { complain, printJson, printJsonText, printLines, warn } from '../output/
 import { alignedRows } from '../output/table.ts';
 import { type ClientFlags, clientCommand, connect, untilInterrupted } from './client-command.ts';
 
-type TopicsFlags = ClientFlags & { readonly follow?: boolean };
+type TopicsFlags = ClientFlags & { readonly follow?: boolean; readonly prefix?: boolean };
 
 export function topicsCommand(): Command {
   return clientCommand(
@@ -16,6 +16,7 @@ export function topicsCommand(): Command {
   )
     .argument('[topic]', 'only this topic')
     .option('-f, --follow', "print the topic's messages until Ctrl-C")
+    .option('--prefix', 'follow all topics that begin with the name; implied if it ends with one of . : /')
     .action(async (topic: string | undefined, flags: TopicsFlags, command: Command) => {
       if (flags.follow && !topic) command.error("error: option '--follow' needs the name of a topic");
       const agent = await connect(flags);
@@ -39,8 +40,9 @@ function list(summary: ProgramsSummary, name: string | undefined, { format }: To
   if (coverage) complain(coverage, '');
 }
 
-async function follow(agent: AgentClient, name: string, { format }: TopicsFlags): Promise<void> {
-  for await (const text of agent.lines('GET', '/v1/hearsay/topic', { query: { name }, signal: untilInterrupted() })) {
+async function follow(agent: AgentClient, name: string, { format, prefix }: TopicsFlags): Promise<void> {
+  const query = prefix || /[.:/]$/.test(name) ? { name, prefix: 'true' } : { name };
+  for await (const text of agent.lines('GET', '/v1/hearsay/topic', { query, signal: untilInterrupted() })) {
     const line = JSON.parse(text) as TopicLine;
     if (line.kind === 'listening') complain(`following ${JSON.stringify(name)}`);
     else if (format === 'json') printJsonText(text);
@@ -48,7 +50,7 @@ async function follow(agent: AgentClient, name: string, { format }: TopicsFlags)
     else if (line.kind === 'dropped') warn(`${line.count} messages were dropped, because this reader is too slow`);
     else {
       const data = line.encoding === 'utf8' ? line.data : `(base64) ${line.data}`;
-      printLines([`${new Date(line.at).toISOString()}  ${line.from}  ${data}`]);
+      printLines([`${new Date(line.at).toISOString()}  ${line.from}  ${line.topic ? `${line.topic}  ` : ''}${data}`]);
     }
   }
 }
