@@ -48,6 +48,7 @@ const SUITES = {
       EARLIER: buildVersion(EARLIER),
       PREVIOUS: buildVersion(PREVIOUS),
       RELEASED: buildVersion(RELEASED),
+      ROUTED: buildVersion('98bc2e88'),
       UNROUTED: buildVersion(UNROUTED),
       LATEST: buildVersion(LATEST),
     }),
@@ -101,7 +102,9 @@ const SUITES = {
       return { SOCKADDR: buildGo('sockaddr') };
     },
   },
-  postgres: { prepare: () => ({ ...preparePostgres(), PGBOUNCER: unpackServer('pgbouncer') }) },
+  postgres: {
+    prepare: () => ({ ...preparePostgres(), PGBOUNCER: unpackServer('pgbouncer'), NGINX: unpackServer('nginx') }),
+  },
   'actors-upgrade': {
     prepare: () => ({
       ...preparePostgres(),

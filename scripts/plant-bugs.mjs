@@ -65,7 +65,15 @@ export const BUGS = [
     what: 'a publisher drops the queue of a subscriber without a gap',
     trial: 'messages',
     file: 'src/topics/outlet.ts',
-    from: '      this.onOverflow();\n',
+    from: 'this.onOverflow(this.drop());',
+    to: 'this.drop();',
+  },
+  {
+    name: 'needless-gap',
+    what: 'each return of a member causes a gap',
+    trial: 'messages',
+    file: 'src/cluster/runtime/absences.ts',
+    from: 'if (!isRuledOut) ',
     to: '',
   },
   {

@@ -76,13 +76,11 @@ server.on('connection', (socket, { url: room = '/' }) => {
   socket.on('error', fail).on('message', (message) => say(room, String(message)).catch(fail));
   replay(room, socket).catch(fail);
 });
-await Promise.all([once(server, 'listening'), rooms.shards.ready(), cluster.subscribed()]);
+cluster.shutdownOnSignals({ close: server });
+await once(server, 'listening');
 const { port } = server.address() as AddressInfo;
+await Promise.all([rooms.shards.ready(), cluster.subscribed()]);
 await cluster.registry().register({ name: 'chat', port });
 
-function dismissClients(): void {
-  for (const socket of server.clients) socket.close(1001);
-}
-cluster.shutdownOnSignals({ close: [dismissClients, server] });
 process.once('disconnect', () => process.exit()); // main.ts has ended
 process.send?.(`ws://127.0.0.1:${port}`);

@@ -11,7 +11,7 @@ const carts = cluster.shards('carts', {
   },
   lose: (shard) => serialize(shard),
 });
+cluster.shutdownOnSignals();
 await carts.ready();
 const show = (reply) => console.log(Buffer.from(reply).toString());
-const timer = setInterval(() => carts.ask('user-17', 'apple').then(show, console.error), 1000);
-cluster.shutdownOnSignals({ close: () => clearInterval(timer) });
+setInterval(() => cluster.isReady && carts.ask('user-17', 'apple').then(show, console.error), 1000);

@@ -48,6 +48,8 @@ export type LinkCommand =
       readonly received: number;
       readonly code: number;
     }
+  /** Lets an open link stay silent for longer, because its end would lose messages. */
+  | { readonly kind: 'outlast'; readonly id: number }
   /** Closes the link. No event follows. */
   | { readonly kind: 'close'; readonly id: number };
 

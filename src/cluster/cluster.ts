@@ -10,9 +10,10 @@ import type { CallInterceptor, FencedOptions, ShardsOptions } from '../shards/ty
 import type { Clock } from '../util/clock.ts';
 import type { EventBuffer } from '../util/event-buffer.ts';
 import { AS_IS, BOOLEAN, NUMBER, readOptions } from '../util/options.ts';
+import { STATUS } from '../wire/constants.ts';
 import type { Tags } from '../wire/tags.ts';
 import { aborted, calledFromHere, type LeaveOptions, stopped, whenAborted } from './bridge/abort.ts';
-import { ATTACH, type Attachment, type ClusterSettings, CRASH } from './bridge/attachment.ts';
+import { ATTACH, type Attachment, type ClusterSettings, CRASH, MEET } from './bridge/attachment.ts';
 import {
   type Bridge,
   layerCallerOf,
@@ -48,9 +49,11 @@ import type { MapWarning } from './features/maps/map-warnings.ts';
 import { ClusterMaps, checkMaps } from './features/maps/maps.ts';
 import { openRegistry } from './features/maps/registry-port.ts';
 import { ClusterAdmin } from './features/operations/admin.ts';
+import { connectionsOf } from './features/operations/closables.ts';
 import { ClusterKeys } from './features/operations/keys.ts';
 import { warnOfMissingAddon } from './features/operations/missing-addon.ts';
-import { leaveArguments, type ShutdownOptions, shutDown, shutdownArguments } from './features/operations/shutdown.ts';
+import { type EndingNode, leave, shutDown } from './features/operations/shutdown.ts';
+import { leaveArguments, type ShutdownOptions, shutdownArguments } from './features/operations/shutdown-options.ts';
 import { exitOnSignals } from './features/operations/signals.ts';
 import { WarningLog } from './features/operations/warning-log.ts';
 import {
@@ -61,9 +64,16 @@ import {
   type ZoneInfo,
   zonesOf,
 } from './features/operations/zones.ts';
-import { type Published, PubSub } from './features/topics/pubsub.ts';
+import { type Missed, type Published, PubSub } from './features/topics/pubsub.ts';
 import { SendQueue } from './features/topics/send-queue.ts';
-import type { PublishOptions, SubscriptionOptions, TopicListener, TopicOptions } from './features/topics/topics.ts';
+import {
+  type FlushOptions,
+  flushSignal,
+  type PublishOptions,
+  type SubscriptionOptions,
+  type TopicListener,
+  type TopicOptions,
+} from './features/topics/topics.ts';
 import {
   booleanArgument,
   dataArgument,
@@ -89,8 +99,6 @@ import { startRuntime, withFreeName } from './start/start-runtime.ts';
 
 /** How long leave() and setMeta() wait until their update is sent, ms. */
 const BROADCAST_TIMEOUT_MS = 5000;
-/** Longest delay of setTimeout. */
-const TIMER_MS_MAX = 2 ** 31 - 1;
 /** The lanes of the messages that arrive on links. They follow those of the engine's events. */
 const LINK_LANE = LANE.program + 1;
 const PUBLISH_LANE = LINK_LANE + 1;
@@ -144,7 +152,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
   readonly #layers = layerCallerOf((name, ...args) => this.#call(name, ...args));
   readonly #shards: ClusterShards;
   /** Holds events back until start() has returned, so that listeners get those of the first join. */
-  readonly #slices: EventBatcher<GossipEvent | TopicBatch | Published>;
+  readonly #slices: EventBatcher<GossipEvent | TopicBatch | Published | Missed>;
 
   private constructor(settings: ClusterSettings, logger: Logger, clock: Clock) {
     super();
@@ -164,7 +172,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
     });
     this.#shards = new ClusterShards(this, this.#calls, clock, this.#warn);
     this.#requests = new Requests(this.#layers, this.#calls, clock);
-    this.#requests.onRouting = (from, notice) => this.#openPubSub?.onNotice(from, notice);
+    this.#requests.onRouting = (from, notice) => this.#pubSub.onNotice(from, notice);
     const call: Bridge['call'] = (name, ...args) => this.#call(name, ...args);
     const mayBatch = settings.tuning.extensions !== false;
     this.#sendQueue = new SendQueue({ call, barrier: (run) => this.#require().barrier(run) }, clock, mayBatch);
@@ -177,10 +185,12 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
     this.keys = new ClusterKeys(call, this.#requests);
     this.#dispatch = new Dispatch(this, logger, () => clock.now(), {
       subscriptions: () => this.#pubSub.subscriptions,
+      warn: this.#warn,
       member: (member) => {
         this.#maps?.onMemberChange(member);
         this.#calls.onMemberChange(member);
-        this.#openPubSub?.onMemberChange(member);
+        // The first publish() may come while this member is away.
+        (member.status === STATUS.dead && !this.#stopping ? this.#pubSub : this.#openPubSub)?.onMemberChange(member);
         this.#shards.onMemberChange(member);
         this.#registry?.onMemberChange(member);
       },
@@ -200,6 +210,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
         const { held } = this.#dispatch;
         if (!held.isEmpty && lane >= LANE.program) held.beforeMessage(senderOf(event), lane);
         if (event.type === 'published') this.#pubSub.deliverNext(event);
+        else if (event.type === 'missed') this.#pubSub.deliverGap(event);
         else this.#dispatch.deliver(event);
       },
       true,
@@ -220,7 +231,13 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
   [CRASH](): void {
     this.#shards.abortAll();
     this.#sendQueue.abandon();
-    this.#openPubSub?.stop();
+    this.#pubSub.stop();
+  }
+
+  /** @internal Called by the simulator when another node gets its Cluster, and so may subscribe. */
+  [MEET](name: string): void {
+    const member = this.#openPubSub && this.#require().member(name);
+    if (member && member.status <= STATUS.suspect) this.#pubSub.onMemberChange(member);
   }
 
   /** Starts a leaf: a node without a list of members (docs/leaves.md). */
@@ -285,6 +302,11 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
   /** True once the cluster was stopped or has left, or its thread has failed. */
   get isStopped(): boolean {
     return this.#stopping !== undefined;
+  }
+
+  /** False from the moment that shutdown(), leave() or stop() begins. Answer a load balancer's readiness probe with it. */
+  get isReady(): boolean {
+    return !(this.#shutdown ?? this.#leaving ?? this.#stopping);
   }
 
   /**
@@ -373,16 +395,27 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
 
   /**
    * Sends up to 16 MiB to the subscribers of a topic, and to no other member (docs/topics.md). They get it at most once
-   * and in this member's order, or they get a gap. The promise is for backpressure, and confirms no delivery.
+   * and in this member's order, or they get a gap. The promise is for backpressure, and flush() confirms the delivery.
    */
   publish(topic: string, data: Uint8Array | string, options?: PublishOptions): Promise<void> {
     // An async function would create a promise for each message.
     try {
-      if (this.#stopping) throw stopped();
+      if (this.#stopping && !this.#openPubSub?.closed) throw stopped();
       return this.#pubSub.publish(topic, data, options);
     } catch (error) {
       return Promise.reject(error);
     }
+  }
+
+  /**
+   * Resolves when the subscribers' processes have all that this member has published so far. Rejects with
+   * ERR_MESSAGES_LOST when some may lack a message since the previous flush(), and with ERR_ABORTED. Both errors name
+   * them in `members`.
+   */
+  async flush(options: FlushOptions = {}): Promise<void> {
+    const signal = flushSignal(options);
+    if (this.#stopping) throw stopped();
+    await this.#pubSub.flush(signal);
   }
 
   get #pubSub(): PubSub {
@@ -394,6 +427,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
       queueBytes: this.#settings.publishQueueBytes,
       warn: this.#warn,
       queue: (events, taken, later) => this.#slices.defer(events, taken, PUBLISH_LANE, later),
+      delivered: () => this.#slices.caughtUp(),
       sendReliable: (member, frame) => this.#send(member, frame, true, true),
     });
     return this.#openPubSub;
@@ -606,21 +640,19 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
    */
   async leave(options: LeaveOptions = {}): Promise<void> {
     const { timeoutMs, lingerMs, rejectOnLoss } = leaveArguments(options, BROADCAST_TIMEOUT_MS);
-    if (!this.#stopping) this.#leaving ??= this.#leave(timeoutMs, lingerMs);
+    this.#openPubSub?.subscriptions.calls.exemptCaller();
+    if (!this.#stopping) this.#leaving ??= leave(this.#ending, timeoutMs, lingerMs);
     await (this.#stopping ?? this.#leaving);
     if (rejectOnLoss) this.#shards.assertNoLoss();
   }
 
   /**
    * The graceful end of a process, for SIGTERM: drains this node, closes the program's servers, then leaves
-   * (docs/recipes.md). A second call waits for the first.
+   * (docs/shutdown.md). A second call waits for the first.
    */
   async shutdown(options: ShutdownOptions = {}): Promise<void> {
-    this.#shutdown ??= shutDown(shutdownArguments(options), this.#clock, {
-      instances: this.#registry?.own ?? [],
-      drainShards: async () => this.#shards.drain(),
-      leave: (how) => this.leave(how),
-    });
+    this.#openPubSub?.subscriptions.calls.exemptCaller();
+    this.#shutdown ??= shutDown(this.#ending, shutdownArguments(options));
     return this.#shutdown;
   }
 
@@ -631,7 +663,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
    * function that undoes it. Throws ERR_ARGUMENT_INVALID, also in a worker thread, which gets no signals.
    */
   shutdownOnSignals(options: ShutdownOptions = {}): () => void {
-    shutdownArguments(options);
+    for (const closable of shutdownArguments(options).closables) connectionsOf(closable);
     return exitOnSignals(this, () => this.shutdown(options));
   }
 
@@ -656,40 +688,22 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
     return `Cluster ${inspect({ name: this.name, address: this.self.address, backend: this.backend.name, members, state }, options)}`;
   }
 
-  /** Hands shards, map writes and queued messages over, announces the leave, and stops the node in any case. */
-  async #leave(timeoutMs: number, lingerMs: number): Promise<void> {
-    const clock = this.#clock;
-    try {
-      const drained = this.#shards.drain();
-      if (drained) await drained;
-      if (this.isStopped) return;
-      const announce = (ms: number) => this.#announceLeave(ms);
-      await (this.#maps?.beforeLeaving(timeoutMs, announce) ?? announce(timeoutMs));
-      if (lingerMs > 0 && !this.isStopped)
-        await clock.during(new Promise<void>((resolve) => clock.after(lingerMs, resolve)));
-      await this.#calls.goodbye(timeoutMs);
-    } finally {
-      await this.stop();
-    }
-  }
-
-  /** Waits up to half of the timeout (0 = no limit) for the program's messages, and then announces the leave. */
-  async #announceLeave(timeoutMs: number): Promise<boolean> {
-    const endMs = this.#clock.now() + (timeoutMs / 2 || TIMER_MS_MAX);
-    const leftMs = (): number => Math.max(1, Math.floor(endMs - this.#clock.now()));
-    const published = this.#pubSub.leave(leftMs());
-    const isPublished = !published || (await published);
-    // A message that its link hands back goes into the send queue, so that comes last.
-    const flushed = this.#calls.flushed(leftMs());
-    if (flushed) await flushed;
-    const isSent = this.#sendQueue.isIdle || (await this.#sendQueue.sent(leftMs()));
-    if (!isSent || !isPublished)
-      this.#warn(
-        'HEARSAY_MESSAGES_UNSENT',
-        { timeoutMs },
-        'this node leaves before all its messages are sent; give leave() a longer `timeoutMs`',
-      );
-    return this.#call('leave', timeoutMs && Math.ceil(timeoutMs / 2 + leftMs()));
+  get #ending(): EndingNode {
+    return {
+      ...this.#layers,
+      clock: this.#clock,
+      shards: this.#shards,
+      pubSub: this.#pubSub,
+      calls: this.#calls,
+      sendQueue: this.#sendQueue,
+      instances: () => this.#registry?.own ?? [],
+      maps: () => this.#maps,
+      isStopped: () => this.isStopped,
+      announceLeave: (timeoutMs) => this.#call('leave', timeoutMs),
+      leave: (options) => this.leave(options),
+      stop: () => this.stop(),
+      warn: this.#warn,
+    };
   }
 
   async #shutDown(): Promise<void> {

@@ -53,6 +53,8 @@ export const REQUESTS_MAX = 1024;
 export type LeafEvent =
   | { readonly type: 'attached' | 'detached'; readonly core: Address }
   | { readonly type: 'nameTaken'; readonly core: Address }
+  /** The core member of this session has left the cluster. `data` is from its program. */
+  | { readonly type: 'farewell'; readonly session: number; readonly data: Uint8Array }
   /** No core member can be reached, but another leaf has become a neighbour. */
   | { readonly type: 'neighbour' }
   | {
@@ -360,7 +362,7 @@ export class LeafEngine {
     }
     const link = this.#links.find(({ session, address }) => session === number && sameEndpoint(address, from));
     if (link === undefined) return false;
-    if (kind === LEAF_MESSAGE.gone) this.#lose(nowMs, link, false);
+    if (kind === LEAF_MESSAGE.gone) this.#onGone(nowMs, link, message.after(0));
     else if (kind === LEAF_MESSAGE.got) link.channel.onGot(nowMs, message);
     else if (kind === LEAF_MESSAGE.part) return link.channel.onPart(nowMs, message);
     else if (kind === LEAF_MESSAGE.pulse) {
@@ -368,6 +370,12 @@ export class LeafEngine {
       this.#doubt(nowMs, link, link.onPulse(nowMs, message));
     } else return false;
     return true;
+  }
+
+  #onGone(nowMs: number, link: CoreLink, data: Uint8Array): void {
+    const hasLeft = data.length > 0;
+    if (hasLeft) this.#port.emit({ type: 'farewell', session: link.session, data });
+    this.#lose(nowMs, link, hasLeft);
   }
 
   #onProof(nowMs: number, from: Address, message: LeafMessage): boolean {

@@ -20,6 +20,8 @@ export type FeatureReport =
   | { readonly type: 'topic'; readonly via: 'packet' | 'stream' | 'broadcast' }
   /** Messages with a topic may have been missed. */
   | { readonly type: 'gap'; readonly reason: 'loss' | 'overflow' | 'pause' | 'failure' | 'partition' }
+  /** Our streams with broadcasts do not reach the member `from`. */
+  | { readonly type: 'cannotForward' }
   | { readonly type: 'progress'; readonly done: number; readonly size: number }
   /** A request for the program's handler. */
   | { readonly type: 'question'; readonly id: number; readonly hasTopic: boolean }

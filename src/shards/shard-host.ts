@@ -81,6 +81,8 @@ export class ShardHost {
   /** Set once this host is excluded for using different storage than the other hosts. Describes the difference. */
   #exclusion: string | undefined;
   #drain: Drain | undefined;
+  /** Set from handOver() until drain(). It is called when no other host is left to take the shards. */
+  #onLast: (() => void) | undefined;
 
   constructor(context: Context, settings: HostSettings, { contacts, discovery }: SharedByHosts) {
     const { count, quorum, takeoverMs, minUptimeMs, callbacks } = settings;
@@ -152,6 +154,10 @@ export class ShardHost {
     return hosts.view.warming.some(({ name }) => name === port.node);
   }
 
+  get #isKeeping(): boolean {
+    return this.#onLast !== undefined && this.isLast;
+  }
+
   get #mayServe(): boolean {
     return this.hasQuorum && this.#presence.isConfirmed;
   }
@@ -184,8 +190,20 @@ export class ShardHost {
     return { verdict: await this.#offers.take(from, sender, control, state), generation: this.#presence.generation };
   }
 
+  /** Like drain(), but discards nothing: when this host is the last, it resolves, and the shards keep serving. */
+  async handOver(): Promise<unknown> {
+    if (this.isLast) return undefined;
+    const drained = this.drain(undefined);
+    return new Promise<unknown>((resolve) => {
+      this.#onLast = () => resolve(undefined);
+      void drained.then(resolve);
+    });
+  }
+
   /** Hands all shards over, and takes no more. */
   drain(timeoutMs: number | undefined): Promise<Drained> {
+    if (this.#onLast) this.#wake();
+    this.#onLast = undefined;
     if (!this.#drain) {
       this.#drain = new Drain(this.#context, () => this.#wake());
       for (const copy of this.copies.all()) copy.isStaying = false;
@@ -317,6 +335,7 @@ export class ShardHost {
     if (!hasQuorum) this.#presence.endHold(true);
     this.#report(hasQuorum);
     this.#watchSpare();
+    if (this.#isKeeping) this.#onLast?.();
     const discard = this.#whyDiscard();
     for (const id of this.#takeChanged(discard)) this.#advance(id, hasQuorum, discard);
     this.#handoffs.start();
@@ -347,7 +366,7 @@ export class ShardHost {
   #whyDiscard(): ShardLoss['reason'] | undefined {
     if (this.#drain?.isOverdue) return 'timeout';
     if (this.#exclusion) return 'lastHost';
-    if (!this.#drain || (!this.isLast && !this.isMismatched)) return undefined;
+    if (!this.#drain || this.#isKeeping || (!this.isLast && !this.isMismatched)) return undefined;
     return this.#waitsUntil(this.claims.takeover.untilMs) ? undefined : 'lastHost';
   }
 
@@ -390,7 +409,7 @@ export class ShardHost {
       if (discard === 'timeout' && copy.phase !== 'open' && copy.phase !== 'closing') copies.drop(copy, discard);
     } else if (copy.phase === 'open' && (discard || copy.isSuspended)) void copies.work(copy, () => copies.close(copy));
     else if (discard) copies.drop(copy, discard);
-    else if (this.#handoffs.enqueue(copy) || this.#drain) return;
+    else if (this.#handoffs.enqueue(copy) || (this.#drain && !this.#isKeeping)) return;
     else if (copy.phase === 'doubt') wanted.add(id);
     else if (copy.phase === 'packed') this.#toOpen.push(copy);
   }

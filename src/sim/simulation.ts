@@ -1,3 +1,4 @@
+import { MEET } from '../cluster/bridge/attachment.ts';
 import type { Cluster } from '../cluster/cluster.ts';
 import type { MapDriver } from '../driver/map-driver.ts';
 import { NodeDriver } from '../driver/node-driver.ts';
@@ -231,14 +232,16 @@ export class Simulation {
         `name: expected a node that is up, got ${JSON.stringify(name)}, which has ended; restart() it first`,
       );
     }
+    if (node.cluster) return node.cluster;
     const { life } = node;
-    node.cluster ??= openCluster(node, this.#environment(node), () => {
+    node.cluster = openCluster(node, this.#environment(node), () => {
       if (node.life === life) return this.#mapsOf(node);
       throw new HearsayError(
         'ERR_CLUSTER_STOPPED',
         `node ${JSON.stringify(name)} was started again; take its new Cluster from cluster()`,
       );
     });
+    for (const { cluster } of this.nodes.values()) cluster?.[MEET](name);
     return node.cluster;
   }
 
@@ -455,6 +458,7 @@ export class Simulation {
       turn: (step) => driver.turn(step),
       addressOf: (name) => this.nodes.get(name)?.address,
       isBlocked: (name) => this.nodes.get(name)?.backlog !== undefined,
+      hasProgram: (name) => !this.nodes.get(name)?.isUp || this.node(name).link !== undefined,
       onInput: () => this.#flow.onInput(),
       stop: () => this.crash(node.name),
     };

@@ -1,9 +1,9 @@
 import { FRAME, type Frame } from '../calls/frames.ts';
 import { assert } from '../util/assert.ts';
 import { releaseRecord } from '../util/record-pool.ts';
-import type { TopicsPort } from './port.ts';
+import type { GapScope, TopicsPort } from './port.ts';
 import { TopicLink, type TopicLinkOwner } from './topic-link.ts';
-import { countMessages, SIGNAL } from './wire.ts';
+import { countMessages, parseLosses, SIGNAL } from './wire.ts';
 
 /** A publisher gets no credit while this much of its messages waits for the listeners. */
 const BEHIND_BYTES = 512 * 1024;
@@ -14,8 +14,6 @@ export interface InletHost {
   readonly port: TopicsPort;
   /** Called with the first frame. */
   greet(inlet: Inlet): void;
-  /** Reports that messages up to this age were lost. */
-  onLoss(reason: 'loss' | 'overflow', ageMs: number): void;
   onSynced(): void;
   onClosed(inlet: Inlet): void;
 }
@@ -30,6 +28,8 @@ export class Inlet implements TopicLinkOwner {
   /** True once no message follows, so that the end of the link loses nothing. */
   isEnded = false;
   readonly #host: InletHost;
+  /** What has arrived while the publisher counts as dead. Listeners get it after its 'join'. The window bounds it. */
+  readonly #held: (() => void)[] = [];
   #isGreeted = false;
   #undeliveredBytes = 0;
   #cancelDeadline: (() => void) | undefined;
@@ -46,7 +46,8 @@ export class Inlet implements TopicLinkOwner {
       this.#host.greet(this);
     } else if (kind !== FRAME.message) return false;
     else if (service === SIGNAL.messages) return this.#deliver(body);
-    else if (service === SIGNAL.gap) this.#host.onLoss(body[0] === 1 ? 'overflow' : 'loss', id);
+    else if (service === SIGNAL.gap)
+      this.#gap(body[0] === 1 ? 'overflow' : 'loss', { losses: parseLosses(body.subarray(1), id) });
     else if (service === SIGNAL.synced) this.#onSynced(id);
     else if (service === SIGNAL.end) {
       this.isEnded = true;
@@ -69,19 +70,31 @@ export class Inlet implements TopicLinkOwner {
 
   onBroken(): void {
     this.close();
-    if (!this.isEnded) this.#host.onLoss('loss', 0);
+    if (!this.isEnded) this.#host.port.gap('loss', { losses: [{ topic: '', ageMs: 0 }] });
+  }
+
+  release(): void {
+    for (const pass of this.#held.splice(0)) pass();
   }
 
   close(): void {
+    this.release();
     this.#cancelDeadline?.();
     this.link.close();
     this.#host.onClosed(this);
   }
 
   #onSynced(id: number): void {
-    if (this.syncedId < this.overdueId) this.#host.onLoss('loss', 0);
+    const lateId = Math.min(id, this.overdueId);
+    if (this.syncedId < lateId) this.#gap('loss', { syncIds: [this.syncedId, lateId] });
     this.syncedId = Math.max(this.syncedId, id);
     this.#host.onSynced();
+  }
+
+  /** No older message may follow a gap. */
+  #gap(reason: 'loss' | 'overflow', scope: GapScope): void {
+    this.release();
+    this.#host.port.gap(reason, scope);
   }
 
   #deliver(chunk: Uint8Array): boolean {
@@ -90,13 +103,17 @@ export class Inlet implements TopicLinkOwner {
     const { length } = chunk;
     const fillsRecord = this.link.fillsRecord(chunk);
     this.#count(length);
-    this.#host.port.deliver(this.link.member, chunk, count, () => {
+    const taken = (): void => {
       // The listeners have got copies.
       if (fillsRecord) releaseRecord(chunk);
       const wasBehind = this.link.isBehind;
       this.#count(-length);
       if (wasBehind) this.link.flush();
-    });
+    };
+    const { port } = this.#host;
+    const { member } = this.link;
+    if (port.isAway(member)) this.#held.push(() => port.deliver(member, chunk, count, taken));
+    else port.deliver(member, chunk, count, taken);
     return true;
   }
 

@@ -1,6 +1,8 @@
 import { Fifo } from '../util/fifo.ts';
 import type { SharedBudget } from '../util/shared-budget.ts';
+import type { Flushes } from './flushes.ts';
 import type { TopicsPort } from './port.ts';
+import { lossesSince, type RecentTopics } from './recent-topics.ts';
 import { countMessages } from './wire.ts';
 
 /** The most that waits for one member. At this size everything that waits is dropped, and the member gets a gap. */
@@ -10,10 +12,18 @@ const HIGH_WATER_BYTES = 1024 * 1024;
 /** The overhead that is counted for each chunk. */
 const CHUNK_COST_BYTES = 256;
 
+/** A member's share of the batch with this serial. */
+export interface Queued {
+  readonly chunk: Uint8Array;
+  readonly serial: number;
+}
+
 /** What an outlet needs from its Publisher. */
 export interface OutletHost {
   readonly port: TopicsPort;
   readonly budget: SharedBudget;
+  readonly flushes: Flushes;
+  readonly recent: RecentTopics;
   /** Called when an outlet has sent or dropped something, or has changed its state. */
   onProgress(outlet: Outlet): void;
 }
@@ -26,7 +36,7 @@ export abstract class Outlet {
   /** True from when publish() has stopped waiting for this member, until it has caught up. */
   isSlow = false;
   readonly #host: OutletHost;
-  readonly #chunks = new Fifo<Uint8Array>();
+  readonly #chunks = new Fifo<Queued>();
   #bytes = 0;
 
   constructor(host: OutletHost, member: string) {
@@ -38,17 +48,21 @@ export abstract class Outlet {
     return this.#chunks.size === 0;
   }
 
+  /** The first batch that is still on its way to the member; Infinity when there is none. */
+  get firstUnconfirmed(): number {
+    return this.#chunks.first?.serial ?? Number.POSITIVE_INFINITY;
+  }
+
   get holdsUpPublisher(): boolean {
     return !this.isSlow && this.#bytes >= HIGH_WATER_BYTES;
   }
 
   /** Takes a chunk, which other outlets may share. */
-  add(chunk: Uint8Array): void {
+  add(chunk: Uint8Array, serial: number): void {
     const { budget, port } = this.#host;
     if (!this.isEmpty && (this.#bytes + chunk.length > OUTLET_BYTES_MAX || !budget.allows(this.member, chunk.length))) {
-      this.takeAll();
       this.isSlow = true;
-      this.onOverflow();
+      this.onOverflow(this.drop());
       port.warn(
         'HEARSAY_SLOW_SUBSCRIBER',
         this.member,
@@ -57,9 +71,9 @@ export abstract class Outlet {
     }
     if (this.isEmpty && this.isReady()) {
       this.isSlow = false;
-      this.write(chunk);
+      this.write({ chunk, serial });
     } else {
-      this.push(chunk);
+      this.push({ chunk, serial });
       this.proceed();
     }
   }
@@ -71,19 +85,27 @@ export abstract class Outlet {
     this.#host.onProgress(this);
   }
 
-  protected push(chunk: Uint8Array): void {
-    this.#chunks.push(chunk);
-    this.#count(chunk.length + CHUNK_COST_BYTES);
+  protected push(queued: Queued): void {
+    this.#chunks.push(queued);
+    this.#count(queued.chunk.length + CHUNK_COST_BYTES);
   }
 
-  protected takeAll(): Uint8Array[] {
+  protected takeAll(): Queued[] {
     return Array.from({ length: this.#chunks.size }, () => this.#shift());
   }
 
-  #shift(): Uint8Array {
-    const chunk = this.#chunks.shift() as Uint8Array;
-    this.#count(-chunk.length - CHUNK_COST_BYTES);
-    return chunk;
+  /** Gives up all that waits. Returns the first of these batches, or Infinity. */
+  protected drop(): number {
+    const all = this.takeAll();
+    const [first, last] = [all[0], all.at(-1)];
+    if (first && last) this.#host.flushes.onLoss(this.member, first.serial, last.serial);
+    return first?.serial ?? Number.POSITIVE_INFINITY;
+  }
+
+  #shift(): Queued {
+    const queued = this.#chunks.shift() as Queued;
+    this.#count(-queued.chunk.length - CHUNK_COST_BYTES);
+    return queued;
   }
 
   #count(bytes: number): void {
@@ -93,30 +115,34 @@ export abstract class Outlet {
 
   /** True when write() may be called. */
   protected abstract isReady(): boolean;
-  protected abstract write(chunk: Uint8Array): void;
-  protected abstract onOverflow(): void;
+  protected abstract write(queued: Queued): void;
+  /** The batches from `serial` on were dropped. */
+  protected abstract onOverflow(serial: number): void;
 }
 
 /** The outlet to the subscribers in the publisher's own process. */
 export class LocalOutlet extends Outlet {
   readonly #port: TopicsPort;
+  readonly #recent: RecentTopics;
   #undeliveredBytes = 0;
 
   constructor(host: OutletHost) {
     super(host, host.port.name);
     this.#port = host.port;
+    this.#recent = host.recent;
   }
 
   /** Queues all that waits for the listeners, because the member stops. */
   flush(): void {
-    for (const chunk of this.takeAll()) this.write(chunk);
+    for (const queued of this.takeAll()) this.write(queued);
+    this.proceed();
   }
 
   protected isReady(): boolean {
     return this.#undeliveredBytes < HIGH_WATER_BYTES;
   }
 
-  protected write(chunk: Uint8Array): void {
+  protected write({ chunk }: Queued): void {
     const cost = chunk.length + CHUNK_COST_BYTES;
     this.#undeliveredBytes += cost;
     // A listener may change or transfer a long message, which the other outlets still need.
@@ -126,7 +152,7 @@ export class LocalOutlet extends Outlet {
     });
   }
 
-  protected onOverflow(): void {
-    this.#port.gap('overflow');
+  protected onOverflow(serial: number): void {
+    this.#port.gap('overflow', { losses: lossesSince(this.#recent.snapshot, serial, this.#port.clock.now()) });
   }
 }

@@ -1,7 +1,14 @@
 import type { RawLinks } from '../calls/raw-links.ts';
 import type { Clock } from '../util/clock.ts';
 import type { WarningCode } from '../util/errors.ts';
-import type { Notice } from './wire.ts';
+import type { Loss } from './wire.ts';
+
+/** Which subscriptions a gap concerns. */
+export type GapScope =
+  /** Those that match a lost topic, and are older than its loss. */
+  | { readonly losses: readonly Loss[] }
+  /** Those whose topics a publisher has learned of too late: after the first of these syncs, and up to the second. */
+  | { readonly syncIds: readonly [after: number, last: number] };
 
 /** What routed topics need from their Cluster. */
 export interface TopicsPort {
@@ -13,12 +20,14 @@ export interface TopicsPort {
   afterTask(run: () => void): void;
   /** The names of the other living members that run hearsay. */
   members(): string[];
+  /** True while a member that was declared dead may still return to its links and queues (see Outages). */
+  isAway(member: string): boolean;
   /** Queues a valid chunk of `count` messages for the listeners, and calls `taken` when they have had them. */
   deliver(from: string, chunk: Uint8Array, count: number, taken: () => void): void;
   /** Queues a gap behind the messages so far. */
-  gap(reason: 'loss' | 'overflow'): void;
-  /** Resolves with the members that have not answered in time. Never rejects. */
-  notify(members: readonly string[], notice: Notice): Promise<readonly string[]>;
+  gap(reason: 'loss' | 'overflow', scope: GapScope): void;
+  /** Resolves with the answers that have come in time, by member. Never rejects. */
+  notify(members: readonly string[], notice: Uint8Array): Promise<ReadonlyMap<string, Uint8Array>>;
   /** Sends a topic and its data as a reliable message. Resolves with false when the member has no topics. */
   sendReliable(member: string, frame: Uint8Array): Promise<boolean>;
   warn(code: WarningCode, member: string, message: string): void;

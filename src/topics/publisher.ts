@@ -1,10 +1,14 @@
+import { within } from '../util/deadline.ts';
 import { HearsayError } from '../util/errors.ts';
 import { SharedBudget } from '../util/shared-budget.ts';
+import { Flushes } from './flushes.ts';
+import type { GapNotices } from './notices.ts';
 import { LocalOutlet, type Outlet } from './outlet.ts';
 import type { TopicsPort } from './port.ts';
+import { type Batch, lossesSince, RecentTopics } from './recent-topics.ts';
 import { type RemoteHost, RemoteOutlet } from './remote-outlet.ts';
 import { TopicIndex } from './topic-index.ts';
-import { HEAD_BYTES_MAX, leafField, NOTICE, writeMessage } from './wire.ts';
+import { HEAD_BYTES_MAX, nameField, writeMessage } from './wire.ts';
 
 /** The most members with subscriptions that a publisher serves. Each costs it a link. */
 export const SUBSCRIBERS_MAX = 512;
@@ -19,14 +23,23 @@ const YIELD_BYTES = 1024 * 1024;
 const DIALS_AT_ONCE = 64;
 /** A member that joins this soon after a message, ms, may have subscribed before it. A later one reports its own gap. */
 const RECENT_MS = 10_000;
-const SENT: Promise<void> = Promise.resolve();
+/** After this long without a write, ms, a message is written before its promise resolves. */
+const QUIET_MS = 1;
+/** The members confirm a message this soon without a flush(), ms, so that a later fault does not count as its loss. */
+const CONFIRM_MS = 1000;
+export const SENT: Promise<void> = Promise.resolve();
 
 /** Sends this member's messages to the members that subscribe to them (docs/internals/topics.md). */
 export class Publisher implements RemoteHost {
   readonly port: TopicsPort;
   readonly budget: SharedBudget;
   readonly routes = new TopicIndex<Outlet>();
-  publishedMs = Number.NEGATIVE_INFINITY;
+  readonly recent = new RecentTopics();
+  readonly flushes = new Flushes();
+  readonly notices: GapNotices;
+  /** The last batch that has begun. */
+  serial = 0;
+  wantedSerial = 0;
   isLeaving = false;
   readonly #local: LocalOutlet;
   readonly #outlets = new Map<string, RemoteOutlet>();
@@ -41,17 +54,22 @@ export class Publisher implements RemoteHost {
   #end = 0;
   /** The outlets that get a part of the buffer. */
   #staged: Outlet[] = [];
-  #isFlushPlanned = false;
+  /** The batch that is being collected. */
+  #batch: Batch | undefined;
+  #committedMs = Number.NEGATIVE_INFINITY;
+  #cancelConfirm: (() => void) | undefined;
+  #isCheckPlanned = false;
+  #isInTask = false;
   #bytesInTask = 0;
   #wait: { readonly promise: Promise<void>; readonly end: () => void } | undefined;
   #nextPass: Promise<void> | undefined;
   #onProgress: (() => void) | undefined;
 
-  constructor(port: TopicsPort, queueBytes = PUBLISH_QUEUE_BYTES) {
+  constructor(port: TopicsPort, notices: GapNotices, queueBytes = PUBLISH_QUEUE_BYTES) {
+    this.notices = notices;
     this.port = port;
     this.budget = new SharedBudget(queueBytes);
     this.#local = new LocalOutlet(this);
-    for (const member of port.members()) this.onJoin(member);
   }
 
   /** Copies a message with a valid topic. Resolves when the next may follow. Throws ERR_TOPIC_LIMIT. */
@@ -61,13 +79,19 @@ export class Publisher implements RemoteHost {
         'ERR_TOPIC_LIMIT',
         `publish: more than ${SUBSCRIBERS_MAX} members have subscriptions; use broadcast()`,
       );
-    const origin = leaf === undefined ? undefined : leafField(leaf);
+    const origin = leaf === undefined ? undefined : nameField(leaf);
     const bytes = HEAD_BYTES_MAX + (origin?.length ?? 0) + data.length;
-    if (this.#end + bytes > this.#buffer.length) this.flush();
-    if (!this.#isFlushPlanned) {
-      this.#isFlushPlanned = true;
+    if (this.#end + bytes > this.#buffer.length) this.commit();
+    if (!this.#isCheckPlanned) {
+      this.#isCheckPlanned = true;
+      void SENT.then(this.#commitIfQuiet);
+    }
+    if (!this.#isInTask) {
+      this.#isInTask = true;
       this.port.afterTask(this.#endTask);
     }
+    this.#batch ??= { serial: ++this.serial, atMs: this.port.clock.now() };
+    this.recent.note(topic, this.#batch);
     const subscribers = this.routes.match(topic);
     if (subscribers.length > 0 || this.#takingEverything.size > 0 || isForSelf) {
       if (bytes > this.#buffer.length) this.#buffer = new Uint8Array(bytes);
@@ -77,17 +101,39 @@ export class Publisher implements RemoteHost {
       if (this.#takingEverything.size > 0) for (const outlet of this.#takingEverything) this.#stage(outlet, start);
       if (isForSelf) this.#stage(this.#local, start);
       // A long message gets a chunk of its own, because its listeners get that memory without a copy.
-      if (bytes > BUFFER_BYTES) this.flush();
+      if (bytes > BUFFER_BYTES) this.commit();
     }
     this.#bytesInTask += bytes;
     if (this.#holdingUp.size > 0) return this.#waitForOutlets();
     return this.#bytesInTask < YIELD_BYTES ? SENT : this.#yield();
   }
 
-  flush(): void {
-    if (!this.#isFlushPlanned) return;
-    this.publishedMs = this.port.clock.now();
-    if (this.#end === 0) return;
+  commit(): void {
+    const batch = this.#batch;
+    if (!batch) return;
+    this.#batch = undefined;
+    batch.atMs = this.port.clock.now();
+    if (this.#end > 0) this.#distribute(batch.serial);
+    this.#committedMs = this.port.clock.now();
+  }
+
+  /** Resolves with the members that may lack a batch after `since`, once all others have confirmed theirs. */
+  flush(since: number, signal?: AbortSignal): Promise<string[]> {
+    this.#confirm();
+    const outlets = [this.#local, ...this.#outlets.values()];
+    return this.port.clock.during(this.flushes.wait(outlets, since, this.serial, signal));
+  }
+
+  readonly #confirm = (): void => {
+    this.commit();
+    this.#cancelConfirm?.();
+    this.#cancelConfirm = undefined;
+    this.wantedSerial = this.serial;
+    for (const outlet of this.#routed) if (outlet.firstUnconfirmed <= this.serial) outlet.proceed();
+  };
+
+  #distribute(serial: number): void {
+    this.#cancelConfirm ??= this.port.clock.after(CONFIRM_MS, this.#confirm);
     const buffer = this.#buffer;
     const end = this.#end;
     const staged = this.#staged;
@@ -101,32 +147,42 @@ export class Publisher implements RemoteHost {
       const { ranges } = outlet;
       const chunk = ranges[0] === 0 && ranges[1] === end ? whole : gather(whole, ranges);
       ranges.length = 0;
-      outlet.add(chunk);
+      outlet.add(chunk, serial);
     }
   }
 
   onJoin(member: string): void {
     if (this.#outlets.has(member)) return;
-    this.flush();
+    this.commit();
     const outlet = new RemoteOutlet(this, member);
     this.#outlets.set(member, outlet);
-    if (this.port.clock.now() - this.publishedMs < RECENT_MS) outlet.lose();
+    if (this.port.clock.now() - this.#committedMs < RECENT_MS) outlet.lose();
     outlet.proceed();
   }
 
-  onGone(member: string): void {
-    this.flush();
+  onAway(member: string): void {
+    this.#outlets.get(member)?.proceed();
+  }
+
+  onReturn(member: string): void {
+    this.commit();
+    this.#outlets.get(member)?.onReturn();
+  }
+
+  onGone(member: string, hasLeft: boolean): void {
+    this.commit();
     const outlet = this.#outlets.get(member);
     this.#outlets.delete(member);
-    outlet?.close();
+    outlet?.close(hasLeft);
   }
 
   onSubscribed(member: string): void {
-    this.flush();
+    this.commit();
     this.#outlets.get(member)?.onSubscribed();
   }
 
   onProgress(outlet: Outlet): void {
+    this.flushes.onProgress(outlet);
     setMembership(this.#holdingUp, outlet, outlet.holdsUpPublisher);
     if (this.#holdingUp.size === 0) this.#wait?.end();
     if (!(outlet instanceof RemoteOutlet)) return;
@@ -143,38 +199,53 @@ export class Publisher implements RemoteHost {
     this.#onProgress?.();
   }
 
-  /** Sends what waits and ends the links. Resolves with false when `limitMs` was too short for that. */
-  async leave(limitMs: number): Promise<boolean> {
+  /**
+   * Sends what waits and ends the links. It gives up after `limitMs`, or when nobody has taken anything for half of
+   * that. Resolves with the members that may lack messages.
+   */
+  async leave(limitMs: number): Promise<string[]> {
     const { clock } = this.port;
     const unsettled = (): RemoteOutlet[] => [...this.#outlets.values()].filter(({ isSettled }) => !isSettled);
-    this.flush();
+    const beganMs = clock.now();
+    this.#confirm();
     this.isLeaving = true;
     for (const outlet of this.#outlets.values()) outlet.proceed();
-    let cancel = (): void => {};
-    const over = new Promise<void>((resolve) => {
-      cancel = clock.after(limitMs, resolve);
+    const settled = new Promise<void>((resolve) => {
       this.#onProgress = () => unsettled().length === 0 && resolve();
       this.#onProgress();
     });
-    await clock.during(over);
-    cancel();
+    for (let waitMs = limitMs / 2; waitMs > 0 && !(await within(clock, Math.ceil(waitMs), settled)); ) {
+      const heardMs = Math.max(...unsettled().map((outlet) => outlet.heardMs));
+      waitMs = Math.floor(Math.min(beganMs + limitMs, heardMs + limitMs / 2) - clock.now());
+    }
     this.#onProgress = undefined;
-    const members = unsettled().map(({ member }) => member);
-    if (members.length > 0) await this.port.notify(members, NOTICE.gap);
-    return members.length === 0;
+    this.#wait?.end();
+    const owed = unsettled().filter(({ firstOwed }) => firstOwed <= this.serial);
+    const members = owed.map(({ member }) => member);
+    if (members.length === 0) return members;
+    const first = Math.min(...owed.map(({ firstOwed }) => firstOwed));
+    await this.notices.sendLast(members, lossesSince(this.recent.snapshot, first, clock.now()));
+    return members;
   }
 
   stop(): void {
-    this.flush();
+    this.commit();
     this.#local.flush();
     this.#wantingLinks.clear();
-    for (const member of [...this.#outlets.keys()]) this.onGone(member);
+    for (const member of [...this.#outlets.keys()]) this.onGone(member, false);
+    this.#cancelConfirm?.();
     this.#wait?.end();
   }
 
+  /** Runs before the caller's `await` continues. The task may last for long after that, or end the process. */
+  readonly #commitIfQuiet = (): void => {
+    this.#isCheckPlanned = false;
+    if (this.#batch && this.port.clock.now() - this.#committedMs >= QUIET_MS) this.commit();
+  };
+
   readonly #endTask = (): void => {
-    this.flush();
-    this.#isFlushPlanned = false;
+    this.commit();
+    this.#isInTask = false;
     this.#bytesInTask = 0;
   };
 

@@ -2,18 +2,20 @@ import { FRAME, type Frame } from '../calls/frames.ts';
 import { TAKES_NO_LINKS } from '../calls/link-port.ts';
 import { backoffMs } from '../util/backoff.ts';
 import { concatBytes } from '../util/bytes.ts';
+import { afterSilence } from '../util/deadline.ts';
 import { errorMessage } from '../util/error-message.ts';
-import { Outlet, type OutletHost } from './outlet.ts';
+import type { GapNotices } from './notices.ts';
+import { OUTAGE_MS } from './outages.ts';
+import { Outlet, type OutletHost, type Queued } from './outlet.ts';
+import { type LastBatches, lossesSince } from './recent-topics.ts';
 import { TOPICS_MAX, type TopicIndex } from './topic-index.ts';
 import { TopicLink, type TopicLinkOwner } from './topic-link.ts';
-import { messagesOf, NOTICE, parseChanges, SIGNAL, startOfTopic, topicOf } from './wire.ts';
+import { encodeLosses, type Loss, messagesOf, parseChanges, SIGNAL, startOfTopic, topicOf, wholeAge } from './wire.ts';
 
 /** A link that has not opened after this many ms is dialled again, which is faster than waiting for TCP's backoff. */
 const DIAL_MS = 3000;
 const REDIAL = { firstMs: 50, maxMs: 5000 };
-/** When no link has opened for this long, ms, the waiting messages are dropped. */
-const UNREACHABLE_MS = 5000;
-const NEVER = Number.NEGATIVE_INFINITY;
+const NONE = Number.POSITIVE_INFINITY;
 
 /**
  * - `unknown`: we do not have the member's subscriptions, so all messages wait for it.
@@ -26,33 +28,38 @@ export type Mode = 'unknown' | 'routed' | 'ending' | 'none' | 'legacy';
 
 export interface RemoteHost extends OutletHost {
   readonly routes: TopicIndex<Outlet>;
-  /** When the last message was published. */
-  readonly publishedMs: number;
+  readonly notices: GapNotices;
+  /** The members are to confirm the batches up to this one. */
+  readonly wantedSerial: number;
   readonly isLeaving: boolean;
   /** Passes the messages of this task to their outlets. */
-  flush(): void;
+  commit(): void;
 }
 
 /** The outlet to another member: its link, its subscriptions, and the gap that we owe it. */
 export class RemoteOutlet extends Outlet implements TopicLinkOwner {
   mode: Mode = 'unknown';
   link: TopicLink | undefined;
+  /** When the member last granted credit or answered, while we leave. */
+  heardMs = Number.NEGATIVE_INFINITY;
   readonly #host: RemoteHost;
   readonly #topics = new Set<string>();
   readonly #prefixes = new Set<string>();
-  /** When the latest message was published that the member may have missed, and was not told of on a link. */
-  #lostMs = NEVER;
-  #noticedMs = NEVER;
+  /** The gap that no link has carried yet: the member may have missed these topics, from the batch `serial` on. */
+  #gap: { readonly serial: number; readonly batches: LastBatches; isNoticed: boolean } | undefined;
+  /** The batches that were written and are not confirmed. `next` is the first after the request for a receipt. */
+  #written: { first: number; last: number; next?: number } | undefined;
+  /** The last queued batch that the member is known to subscribe to. */
+  #routedSerial = 0;
   #hasOverflowed = false;
   /** True when the member has subscribed since this link was dialled, so that SIGNAL.none is outdated. */
   #hasSubscribed = false;
-  /** True once this link may have carried a message. A key rotation can end it before that. */
-  #hasRouted = false;
   #failures = 0;
-  #firstDialMs = 0;
+  #dialMs = 0;
+  /** How long dials have failed, not counting the time for which this thread was blocked. */
+  #failingMs = 0;
   /** Cancels the deadline of a dial, or the pause before the next. */
   #cancelTimer: (() => void) | undefined;
-  #isSendingReliably = false;
 
   constructor(host: RemoteHost, member: string) {
     super(host, member);
@@ -64,12 +71,26 @@ export class RemoteOutlet extends Outlet implements TopicLinkOwner {
   }
 
   get wantsLink(): boolean {
-    return this.mode === 'unknown' && !this.link && !this.#cancelTimer && !this.isSettled;
+    const needsLink = this.mode === 'unknown' && !this.link && this.firstOwed < NONE;
+    return needsLink && !this.#cancelTimer && !this.#isAway;
   }
 
-  /** True when the member has all its messages and gaps, and no link. */
+  override get firstUnconfirmed(): number {
+    return this.#written?.first ?? super.firstUnconfirmed;
+  }
+
+  /** The first batch for which the member has neither its messages nor a gap; Infinity when there is none. */
+  get firstOwed(): number {
+    return Math.min(this.firstUnconfirmed, this.#gap?.serial ?? NONE);
+  }
+
+  /** True when a publisher that leaves need not wait for this member. */
   get isSettled(): boolean {
-    return this.isEmpty && this.#lostMs === NEVER && !this.link && !this.#isSendingReliably;
+    return this.firstOwed === NONE && (!this.link || this.#isAway);
+  }
+
+  get #isAway(): boolean {
+    return this.#host.port.isAway(this.member);
   }
 
   dial(): void {
@@ -77,13 +98,20 @@ export class RemoteOutlet extends Outlet implements TopicLinkOwner {
     const link = TopicLink.dial(links, this.member, this);
     this.link = link;
     this.#hasSubscribed = false;
-    if (this.#failures === 0) this.#firstDialMs = clock.now();
-    this.#setTimer(DIAL_MS, () => link.isOpen || link.break('no link opens'));
+    this.#dialMs = clock.now();
+    this.#cancelTimer = afterSilence(clock, DIAL_MS, () => link.isOpen || link.break('no link opens'));
   }
 
-  /** Notes that the member may have missed any message so far. */
-  lose(): void {
-    this.#lostMs = this.#host.publishedMs;
+  /** Notes that the member may have missed the batches from `serial` up to now. */
+  lose(serial = 0): void {
+    const batches = this.#host.recent.snapshot;
+    this.#gap = { serial: Math.min(serial, this.#gap?.serial ?? NONE), batches, isNoticed: false };
+  }
+
+  /** The member is back from an outage. A dial that began in the outage would only run into its deadline. */
+  onReturn(): void {
+    if (this.mode === 'unknown' && !this.link?.isOpen) this.#closeLink('unknown');
+    else this.proceed();
   }
 
   /** The member has made its first subscription. */
@@ -94,27 +122,41 @@ export class RemoteOutlet extends Outlet implements TopicLinkOwner {
     this.#closeLink('unknown');
   }
 
-  /** Drops the link and all that waits. */
-  close(): void {
-    this.takeAll();
-    this.#lostMs = NEVER;
+  /** Drops the link and all that waits. With `wantsNothing`, only what the member had subscribed to counts as lost. */
+  close(wantsNothing: boolean): void {
+    this.#giveUpWritten();
+    if (wantsNothing && this.firstUnconfirmed > this.#routedSerial) this.takeAll();
+    else this.drop();
+    this.#gap = undefined;
     this.#closeLink('none');
   }
 
+  override add(chunk: Uint8Array, serial: number): void {
+    if (this.mode === 'routed') this.#routedSerial = serial;
+    super.add(chunk, serial);
+  }
+
   override proceed(): void {
+    if (this.#isAway) this.isSlow = true;
     super.proceed();
-    if (this.#host.isLeaving && this.isEmpty && this.#lostMs === NEVER) this.#endLink();
+    if (this.#host.isLeaving && this.isEmpty && !this.#gap) this.#endLink();
   }
 
   onProgress(): void {
+    if (this.#host.isLeaving) this.heardMs = this.#host.port.clock.now();
     this.proceed();
   }
 
+  onReceipt(): void {
+    const { next, last = 0 } = this.#written ?? {};
+    if (next !== undefined) this.#written = next === NONE ? undefined : { first: next, last };
+  }
+
   onFrame({ kind, service, id, body }: Frame): boolean {
-    this.#host.flush();
+    this.#host.commit();
     if (kind === FRAME.goodbye) this.link?.break('it is leaving');
     else if (kind === FRAME.refusal) {
-      this.#lostMs = NEVER;
+      this.#gap = undefined;
       this.#closeLink('legacy');
     } else if (kind !== FRAME.message) return false;
     else if (service === SIGNAL.changes) return this.#applyChanges(body);
@@ -125,7 +167,7 @@ export class RemoteOutlet extends Outlet implements TopicLinkOwner {
     else if (service === SIGNAL.ready && this.mode === 'unknown') this.#route();
     else if (service !== SIGNAL.none || this.mode !== 'unknown') return false;
     else if (this.#hasSubscribed) this.#closeLink('unknown');
-    else this.close();
+    else this.close(true);
     return true;
   }
 
@@ -135,51 +177,77 @@ export class RemoteOutlet extends Outlet implements TopicLinkOwner {
 
   onBroken(why: string): void {
     const { port } = this.#host;
-    const hasNoTopics = why === TAKES_NO_LINKS;
-    const isUnreachable = this.mode === 'unknown' && port.clock.now() - this.#firstDialMs >= UNREACHABLE_MS;
-    if (this.#hasRouted) {
-      this.#firstDialMs = port.clock.now();
-      this.lose();
-    } else if (hasNoTopics) {
-      this.close();
+    // A dead member takes no links either, and its event may still be on its way.
+    if (why === TAKES_NO_LINKS && port.members().includes(this.member) && this.#failures > 0) {
+      this.close(true);
       return;
-    } else if (isUnreachable && this.takeAll().length > 0) this.lose();
-    if (isUnreachable) this.#reportUnreachable(why);
-    this.#closeLink('unknown', backoffMs(REDIAL, ++this.#failures, port.random()));
+    }
+    this.#giveUpWritten();
+    if (this.mode === 'unknown') this.#failingMs += Math.min(DIAL_MS, port.clock.now() - this.#dialMs);
+    if (this.#failingMs >= OUTAGE_MS) this.#giveUpQueued(why);
+    const pauseMs = backoffMs(REDIAL, ++this.#failures, port.random());
+    this.#failingMs += pauseMs;
+    this.#closeLink('unknown', pauseMs);
   }
 
   protected isReady(): boolean {
-    if (this.mode === 'legacy') return !this.#isSendingReliably;
-    if (this.mode === 'routed' && this.link?.unsentBytes === 0 && this.#lostMs > NEVER) this.#sendGap(this.link);
-    return this.mode === 'routed' && this.link?.unsentBytes === 0;
+    const { link } = this;
+    const written = this.#written;
+    if (this.mode === 'legacy') return !written && !this.#isAway;
+    if (this.mode !== 'routed' || link?.unsentBytes !== 0) return false;
+    if (written && written.next === undefined && written.first <= this.#host.wantedSerial) {
+      written.next = NONE;
+      link.askForReceipt();
+    }
+    if (this.#gap) this.#sendGap(link);
+    return link.isOpen && link.unsentBytes === 0;
   }
 
-  protected write(chunk: Uint8Array): void {
+  protected write({ chunk, serial }: Queued): void {
+    this.#written ??= { first: serial, last: serial };
+    this.#written.last = serial;
+    if (this.#written.next === NONE) this.#written.next = serial;
     if (this.link) this.link.send(SIGNAL.messages, 0, chunk);
-    else void this.#sendReliably(chunk);
+    else void this.#sendReliably(chunk, serial);
   }
 
-  protected onOverflow(): void {
+  protected onOverflow(serial: number): void {
     this.#hasOverflowed = true;
-    if (this.mode !== 'legacy') this.lose();
+    if (this.mode !== 'legacy') this.lose(serial);
+  }
+
+  get #losses(): Loss[] {
+    return this.#gap ? lossesSince(this.#gap.batches, this.#gap.serial, this.#host.port.clock.now()) : [];
+  }
+
+  #subscribesTo(topic: string): boolean {
+    return this.#host.routes.match(topic).includes(this);
   }
 
   #sendGap(link: TopicLink): void {
-    const ageMs = Math.min(2 ** 32 - 1, Math.floor(this.#host.port.clock.now() - this.#lostMs));
-    const body = Uint8Array.of(Number(this.#hasOverflowed));
-    this.#lostMs = NEVER;
+    const losses = this.#losses.filter(({ topic }) => topic === '' || this.#subscribesTo(topic));
+    const body = concatBytes([Uint8Array.of(Number(this.#hasOverflowed)), encodeLosses(losses)]);
+    this.#gap = undefined;
     this.#hasOverflowed = false;
-    link.send(SIGNAL.gap, ageMs, body);
+    if (losses.length > 0) link.send(SIGNAL.gap, wholeAge(Math.min(...losses.map(({ ageMs }) => ageMs))), body);
+  }
+
+  #giveUpWritten(): void {
+    if (!this.#written) return;
+    const { first, last } = this.#written;
+    this.#written = undefined;
+    this.#host.flushes.onLoss(this.member, first, last);
+    this.lose(first);
   }
 
   /** Without TCP, only a packet can tell the member of its gap. */
-  #reportUnreachable(why: string): void {
-    const { port } = this.#host;
-    const lostMs = this.#lostMs;
-    if (lostMs <= this.#noticedMs) return;
+  #giveUpQueued(why: string): void {
+    if (!this.isEmpty) this.lose(this.drop());
+    const gap = this.#gap;
+    if (!gap || gap.isNoticed) return;
     this.#warnOfLoss(why);
-    void port.notify([this.member], NOTICE.gap).then((silent) => {
-      if (silent.length === 0) this.#noticedMs = lostMs;
+    void this.#host.notices.send(this.member, this.#losses).then((isNoticed) => {
+      gap.isNoticed ||= isNoticed;
     });
   }
 
@@ -191,18 +259,20 @@ export class RemoteOutlet extends Outlet implements TopicLinkOwner {
     );
   }
 
-  async #sendReliably(chunk: Uint8Array): Promise<void> {
-    const { port } = this.#host;
-    this.#isSendingReliably = true;
+  async #sendReliably(chunk: Uint8Array, serial: number): Promise<void> {
+    const { port, flushes } = this.#host;
     const sent = Array.from(messagesOf(chunk), (message) =>
       port.sendReliable(this.member, message.subarray(startOfTopic(message, 0))),
     );
-    for (const result of await Promise.allSettled(sent)) {
-      if (result.status === 'rejected') this.#warnOfLoss(errorMessage(result.reason));
-      else if (!result.value) this.close();
+    const results = await Promise.allSettled(sent);
+    this.#written = undefined;
+    for (const result of results) {
+      if (result.status === 'rejected') {
+        flushes.onLoss(this.member, serial, serial);
+        this.#warnOfLoss(errorMessage(result.reason));
+      } else if (!result.value) this.close(true);
     }
-    this.#isSendingReliably = false;
-    this.proceed();
+    this.onProgress();
   }
 
   #applyChanges(body: Uint8Array): boolean {
@@ -220,12 +290,13 @@ export class RemoteOutlet extends Outlet implements TopicLinkOwner {
   /** Keeps those of the waiting messages to which the member subscribes. */
   #route(): void {
     this.mode = 'routed';
-    this.#hasRouted = true;
-    this.#failures = 0;
-    for (const chunk of this.takeAll()) {
+    this.#failures = this.#failingMs = 0;
+    for (const { chunk, serial } of this.takeAll()) {
       const all = [...messagesOf(chunk)];
-      const wanted = all.filter((message) => this.#host.routes.match(topicOf(message)).includes(this));
-      if (wanted.length > 0) this.push(wanted.length === all.length ? chunk : concatBytes(wanted));
+      const wanted = all.filter((message) => this.#subscribesTo(topicOf(message)));
+      if (wanted.length === 0) continue;
+      this.push({ chunk: wanted.length === all.length ? chunk : concatBytes(wanted), serial });
+      this.#routedSerial = serial;
     }
     this.proceed();
   }
@@ -240,7 +311,7 @@ export class RemoteOutlet extends Outlet implements TopicLinkOwner {
   #closeLink(mode: Mode, pauseMs = 0): void {
     this.link?.close();
     this.link = undefined;
-    this.#hasRouted = false;
+    this.#written = undefined;
     this.mode = mode;
     for (const known of [this.#topics, this.#prefixes]) {
       for (const topic of known) this.#host.routes.delete(topic, known === this.#prefixes, this);
@@ -249,7 +320,7 @@ export class RemoteOutlet extends Outlet implements TopicLinkOwner {
     this.#cancelTimer?.();
     this.#cancelTimer = undefined;
     if (pauseMs > 0) this.#setTimer(pauseMs, () => this.proceed());
-    else this.#failures = 0;
+    else this.#failures = this.#failingMs = 0;
     this.proceed();
   }
 

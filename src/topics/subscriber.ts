@@ -1,6 +1,7 @@
 import type { LinkListener } from '../calls/raw-links.ts';
 import { Backoff } from '../util/backoff.ts';
 import { BoundedMap } from '../util/bounded-map.ts';
+import { afterSilence } from '../util/deadline.ts';
 import { Inlet, type InletHost } from './inlet.ts';
 import type { TopicsPort } from './port.ts';
 import type { InterestChange, TopicIndex } from './topic-index.ts';
@@ -25,8 +26,7 @@ export class Subscriber implements InletHost {
   readonly #notified = new Map<string, Promise<void>>();
   readonly #waiters = new Set<() => void>();
   #changes: InterestChange[] = [];
-  /** Since when there have been subscriptions without a break. */
-  #sinceMs = Number.POSITIVE_INFINITY;
+  #isLeaving = false;
   #syncId = 0;
   #isSyncPlanned = false;
   readonly #renotify = new Backoff(RENOTIFY, () => this.port.random());
@@ -49,7 +49,7 @@ export class Subscriber implements InletHost {
 
   greet(inlet: Inlet): void {
     const { link } = inlet;
-    if (this.#index.size > 0) {
+    if (this.#wantsMessages) {
       this.#dismissed.delete(link.member);
       for (const body of encodeChanges(this.#index.interests())) link.send(SIGNAL.changes, 0, body);
       link.send(SIGNAL.ready);
@@ -61,12 +61,19 @@ export class Subscriber implements InletHost {
     link.send(SIGNAL.none);
   }
 
-  onChange(change: InterestChange): void {
+  /** Returns the id of the sync whose answer proves that a publisher knows of a new topic. */
+  onChange(change: InterestChange): number {
+    if (this.#inlets.size > 0) {
+      this.#changes.push(change);
+      this.#planSync();
+    }
+    if (this.#index.size === Number(change.isWanted) && !this.#isLeaving) this.#onFirstOrLast(change);
+    return this.#syncId;
+  }
+
+  #onFirstOrLast(change: InterestChange): void {
     const { clock } = this.port;
-    if (this.#inlets.size > 0 && this.#changes.push(change) === 1) this.port.afterTask(() => this.#flush());
-    if (this.#index.size !== Number(change.isWanted)) return;
     this.#cancelIdle?.();
-    this.#sinceMs = change.isWanted ? clock.now() : Number.POSITIVE_INFINITY;
     if (change.isWanted) this.#notify([...this.#dismissed.keys()].filter((member) => !this.#notified.has(member)));
     else if (this.#inlets.size > 0)
       this.#cancelIdle = clock.after(IDLE_MS, () => {
@@ -79,14 +86,21 @@ export class Subscriber implements InletHost {
    * drops a message, provided that it knows us. Its answer to a notice proves that.
    */
   async subscribed(): Promise<void> {
-    if (this.#index.size === 0) return;
+    if (!this.#wantsMessages) return;
     const unlinked = this.port.members().filter((member) => this.#inlets.get(member)?.isEnded !== false);
     this.#notify(unlinked.filter((member) => !this.#notified.has(member)));
     await Promise.all([this.#sync(), ...new Set(unlinked.map((member) => this.#notified.get(member)))]);
   }
 
-  onLoss(reason: 'loss' | 'overflow', ageMs: number): void {
-    if (this.#sinceMs <= this.port.clock.now() - ageMs) this.port.gap(reason);
+  /** Asks the publishers to send no more. Resolves when those that are in reach have ended their links. */
+  leave(): Promise<void> {
+    this.#isLeaving = true;
+    for (const inlet of this.#open) inlet.retire();
+    return new Promise((resolve) => {
+      const check = (): void => void ([...this.#inlets.keys()].every((name) => this.port.isAway(name)) && resolve());
+      this.#waiters.add(check);
+      check();
+    });
   }
 
   onSynced(): void {
@@ -105,8 +119,14 @@ export class Subscriber implements InletHost {
     else this.#inlets.get(member)?.link.break('it was declared dead');
   }
 
+  onAway(member: string): void {
+    this.#notified.delete(member);
+    this.onSynced();
+  }
+
   onJoin(member: string): void {
-    if (this.#index.size > 0 && this.#dismissed.has(member) && !this.#notified.has(member)) this.#notify([member]);
+    this.#inlets.get(member)?.release();
+    if (this.#wantsMessages && this.#dismissed.has(member) && !this.#notified.has(member)) this.#notify([member]);
   }
 
   stop(): void {
@@ -116,28 +136,35 @@ export class Subscriber implements InletHost {
     for (const inlet of this.#inlets.values()) inlet.close();
   }
 
+  get #wantsMessages(): boolean {
+    return this.#index.size > 0 && !this.#isLeaving;
+  }
+
   get #open(): Inlet[] {
     return [...this.#inlets.values()].filter(({ isEnded }) => !isEnded);
   }
 
   #flush(): void {
+    if (!this.#isSyncPlanned) return;
     const bodies = [...encodeChanges(this.#changes)];
-    const wantsSync = this.#isSyncPlanned;
     this.#changes = [];
     this.#isSyncPlanned = false;
     for (const { link } of this.#open) {
       for (const body of bodies) link.send(SIGNAL.changes, 0, body);
-      if (wantsSync) link.send(SIGNAL.sync, this.#syncId);
+      link.send(SIGNAL.sync, this.#syncId);
     }
+  }
+
+  #planSync(): void {
+    if (this.#isSyncPlanned) return;
+    this.#isSyncPlanned = true;
+    this.#syncId++;
+    this.port.afterTask(() => this.#flush());
   }
 
   #sync(): Promise<void> {
     const { clock } = this.port;
-    if (!this.#isSyncPlanned) {
-      this.#isSyncPlanned = true;
-      this.#syncId++;
-      this.port.afterTask(() => this.#flush());
-    }
+    this.#planSync();
     const id = this.#syncId;
     const behind = (): Inlet[] => this.#open.filter(({ syncedId }) => syncedId < id);
     const synced = new Promise<void>((resolve) => {
@@ -147,8 +174,8 @@ export class Subscriber implements InletHost {
         this.#waiters.delete(check);
         resolve();
       };
-      const check = (): void => void (behind().length === 0 && end());
-      const cancel = clock.after(SUBSCRIBED_MS, end);
+      const check = (): void => void (behind().every(({ link }) => this.port.isAway(link.member)) && end());
+      const cancel = afterSilence(clock, SUBSCRIBED_MS, end);
       this.#waiters.add(check);
       check();
     });
@@ -158,11 +185,10 @@ export class Subscriber implements InletHost {
   #notify(members: readonly string[]): void {
     if (members.length === 0) return;
     const dismissals = members.map((member) => this.#dismissed.get(member));
-    const attempt = this.port.notify(members, NOTICE.subscribed).then((silentMembers) => {
-      const silent = new Set(silentMembers);
+    const attempt = this.port.notify(members, Uint8Array.of(NOTICE.subscribed)).then((answers) => {
       for (const [i, member] of members.entries()) {
         if (!dismissals[i] || this.#dismissed.get(member) !== dismissals[i]) continue;
-        (silent.has(member) ? this.#notified : this.#dismissed).delete(member);
+        (answers.has(member) ? this.#dismissed : this.#notified).delete(member);
       }
       this.#planRetry();
     });
@@ -171,7 +197,7 @@ export class Subscriber implements InletHost {
 
   #planRetry(): void {
     const due = (): string[] =>
-      this.#index.size > 0 && this.#dismissed.size > 0
+      this.#wantsMessages && this.#dismissed.size > 0
         ? this.port.members().filter((member) => this.#dismissed.has(member))
         : [];
     if (due().length === 0) this.#renotify.reset();

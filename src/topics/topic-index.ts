@@ -34,6 +34,12 @@ export class TopicIndex<T> {
     return this.#tableOf(topic, isPrefix)?.has(topic) === true;
   }
 
+  /** The oldest item of this topic or prefix. */
+  first(topic: string, isPrefix: boolean): T | undefined {
+    const entry = this.#tableOf(topic, isPrefix)?.get(topic);
+    return Array.isArray(entry) ? entry[0] : entry?.items.values().next().value;
+  }
+
   /** Returns true for the topic's first item. */
   add(topic: string, isPrefix: boolean, item: T): boolean {
     const table = this.#tableOf(topic, isPrefix) ?? new Map<string, Entry<T>>();
@@ -71,6 +77,11 @@ export class TopicIndex<T> {
       if (items.length > 0) found = found.length === 0 ? items : found.concat(items);
     }
     return found;
+  }
+
+  *all(): Generator<T> {
+    for (const table of [this.#exact, ...this.#prefixesByLength.values()])
+      for (const entry of table.values()) yield* listOf(entry);
   }
 
   *interests(): Generator<InterestChange> {

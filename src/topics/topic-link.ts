@@ -2,7 +2,7 @@ import { Channel } from '../calls/channel.ts';
 import { FRAME, FRAME_HEAD_BYTES, type Frame, NO_BYTES } from '../calls/frames.ts';
 import type { LinkCommand, LinkEvent } from '../calls/link-port.ts';
 import { type RawLinks, TOPICS_SERVICE } from '../calls/raw-links.ts';
-import type { Signal } from './wire.ts';
+import { SIGNAL, type Signal } from './wire.ts';
 
 /** The most frames that wait for the window. Only a side that does not read lets so many accumulate. */
 const UNSENT_FRAMES_MAX = 65_536;
@@ -12,6 +12,8 @@ export interface TopicLinkOwner {
   onFrame(frame: Frame): boolean;
   /** Called after the link has opened, and after each record, which may have widened the window. */
   onProgress?(): void;
+  /** Answers askForReceipt(). */
+  onReceipt?(): void;
   /** A key was removed, so the link has to end soon. */
   onExpired(): void;
   /** Not called after close(). */
@@ -58,9 +60,20 @@ export class TopicLink extends Channel {
     else this.flush();
   }
 
+  /** Asks the other process to confirm all records so far. No frame may wait for the window. */
+  askForReceipt(): void {
+    // An empty record would count as the probe of a lease.
+    this.writer.add({ kind: FRAME.message, service: SIGNAL.synced, id: 0, body: NO_BYTES });
+    this.#write(true);
+  }
+
   flush(): void {
+    this.#write(false);
+  }
+
+  #write(wantsReceipt: boolean): void {
     const commands: LinkCommand[] = [];
-    if (this.isOpen) this.write(commands, false, this.isBehind);
+    if (this.isOpen) this.write(commands, wantsReceipt, this.isBehind);
     if (commands.length > 0) this.#links.drive(commands);
   }
 
@@ -70,11 +83,13 @@ export class TopicLink extends Channel {
   }
 
   onEvent(event: LinkEvent): void {
+    if (event.kind === 'data' && this.isFresh) this.#links.drive([{ kind: 'outlast', id: this.id }]);
     if (event.kind === 'data') this.#recordBytes = event.data.length;
     if (event.kind === 'closed') this.break(event.why, event.isFault);
     else if (event.kind === 'expired') this.#owner.onExpired();
     else {
       if (event.kind === 'opened') this.isOpen = true;
+      else if (event.kind === 'receipt') this.#owner.onReceipt?.();
       else if (event.kind === 'data' && !this.receive(event.data, event.credit))
         this.break('a frame is malformed', true);
       this.flush();

@@ -11,9 +11,12 @@ export const SIGNAL = {
    * the u32 set, a leaf has published the message, and `length u16 LE | name of the leaf` precedes the topic's length.
    */
   messages: 0,
-  /** Messages were lost. The frame's id is the age of the latest, ms. The body is 1 after an overflow, else 0. */
+  /**
+   * Messages were lost. The frame's id is the age of the latest, ms. The body is `1 after an overflow, else 0 u8`, and
+   * then the losses (encodeLosses()). Without those, any topic may be concerned.
+   */
   gap: 1,
-  /** Answers `sync`, with its id. */
+  /** Answers `sync`, with its id. With the id 0, it only fills a record that asks for a receipt. */
   synced: 2,
   /** No message follows. */
   end: 3,
@@ -33,8 +36,21 @@ export const SIGNAL = {
 export type Signal = (typeof SIGNAL)[keyof typeof SIGNAL];
 
 /** What members tell each other without a link, as a request in a packet. */
-export const NOTICE = { subscribed: 0, gap: 1 } as const;
-export type Notice = (typeof NOTICE)[keyof typeof NOTICE];
+export const NOTICE = {
+  subscribed: 0,
+  /** The losses follow, as in SIGNAL.gap. */
+  gap: 1,
+  /** `length u16 LE | name of a member | a gap notice for it`. The answer is 1 if the receiver passes it on. */
+  relay: 2,
+  /** Asks whether the sender has missed something in an outage. The engine's thread answers (runtime/absences.ts). */
+  missed: 3,
+} as const;
+
+/** A member may have missed messages of this topic, the latest of them `ageMs` ago. '' stands for any topic. */
+export interface Loss {
+  readonly topic: string;
+  readonly ageMs: number;
+}
 
 const LENGTH_BYTES = 4;
 const TOPIC_BYTES_MAX = 255;
@@ -42,8 +58,9 @@ const FROM_LEAF = 0x8000_0000;
 /** The most bytes that a message needs beside its data and the name of a leaf. */
 export const HEAD_BYTES_MAX = LENGTH_BYTES + 1 + TOPIC_BYTES_MAX;
 const CHANGES_PER_FRAME = 1024;
+const LOSSES_MAX = 4096;
 
-/** Writes a message with a valid topic. `leaf` comes from leafField(). Returns the message's end. */
+/** Writes a message with a valid topic. `leaf` comes from nameField(). Returns the message's end. */
 export function writeMessage(out: Uint8Array, at: number, topic: string, data: Uint8Array, leaf?: Uint8Array): number {
   if (leaf) out.set(leaf, at + LENGTH_BYTES);
   const dataAt = writeText(out, at + LENGTH_BYTES + (leaf?.length ?? 0), topic);
@@ -77,7 +94,7 @@ export function startOfTopic(chunk: Uint8Array, at: number): number {
   return (chunk[next - 1] ?? 0) < 128 ? next : next + 2 + (chunk[next] ?? 0) + 256 * (chunk[next + 1] ?? 0);
 }
 
-export function leafField(name: string): Uint8Array {
+export function nameField(name: string): Uint8Array {
   const bytes = bytesOf(name);
   return concatBytes([Uint8Array.of(bytes.length, bytes.length >> 8), bytes]);
 }
@@ -137,4 +154,38 @@ export function parseChanges(body: Uint8Array): InterestChange[] | undefined {
     changes.push({ topic: textOf(body.subarray(at - length, at)), isPrefix: flags >= 2, isWanted: (flags & 1) === 1 });
   }
   return changes;
+}
+
+/** An age as a u32. */
+export function wholeAge(ageMs: number): number {
+  return Math.min(2 ** 32 - 1, Math.floor(ageMs));
+}
+
+/** Each loss is `age u32 LE | length u8 | topic`. */
+export function encodeLosses(losses: readonly Loss[]): Uint8Array {
+  return concatBytes(
+    losses.flatMap(({ topic, ageMs }) => {
+      const [name, age] = [bytesOf(topic), wholeAge(ageMs)];
+      return [Uint8Array.of(age, age >>> 8, age >>> 16, age >>> 24, name.length), name];
+    }),
+  );
+}
+
+/** A list that is absent or malformed stands for any topic, with the age `ageMs`. */
+export function parseLosses(body: Uint8Array, ageMs: number): Loss[] {
+  const view = new DataView(body.buffer, body.byteOffset, body.length);
+  const losses: Loss[] = [];
+  let at = 0;
+  for (; at + 5 <= body.length && losses.length < LOSSES_MAX; at += 5 + (body[at + 4] as number))
+    losses.push({ topic: textAt(body, at + 4), ageMs: view.getUint32(at, true) });
+  return at > 0 && at === body.length ? losses : [{ topic: '', ageMs }];
+}
+
+export function encodeRelay(member: string, notice: Uint8Array): Uint8Array {
+  return concatBytes([Uint8Array.of(NOTICE.relay), nameField(member), notice]);
+}
+
+export function parseRelay(body: Uint8Array): { member: string; notice: Uint8Array } | undefined {
+  const end = 3 + (body[1] ?? 0) + 256 * (body[2] ?? 0);
+  return body[end] === NOTICE.gap ? { member: textOf(body.subarray(3, end)), notice: body.slice(end) } : undefined;
 }

@@ -41,6 +41,7 @@ export const ERROR_CODES = [
   'ERR_SERVICE_UNAVAILABLE',
   'ERR_SHARD_UNAVAILABLE',
   'ERR_STATE_LOST',
+  'ERR_MESSAGES_LOST',
   'ERR_OUTCOME_UNKNOWN',
   'ERR_ANSWER_FAILED',
   'ERR_CALL_REFUSED',
@@ -94,6 +95,8 @@ export const WARNING_CODES = [
   'HEARSAY_SLOW_REGISTRY',
   'HEARSAY_SLOW_SUBSCRIBER',
   'HEARSAY_MESSAGES_UNSENT',
+  'HEARSAY_SHUTDOWN',
+  'HEARSAY_CANNOT_FORWARD',
   'HEARSAY_MASS_LOSS',
   'HEARSAY_REPEATED_START',
   'HEARSAY_SOCKET_IO',
@@ -109,6 +112,8 @@ export type WarningCode = (typeof WARNING_CODES)[number];
 export class HearsayError extends Error {
   /** Identifies the error. Match on this, not on the message (docs/errors.md). */
   readonly code: ErrorCode;
+  /** In an error of flush(): the members that have not confirmed the messages. */
+  declare readonly members?: readonly string[];
 
   /** `options.cause` is the underlying error, if there is one. */
   constructor(code: ErrorCode, message: string, options?: { readonly cause?: unknown }) {

@@ -57,7 +57,10 @@ test('a prefix index forgets what was deleted', () => {
 
 test('a subscription to a topic costs no more CPU time beside 50,000 others', () => {
   const cpuOf = (others: number): number => {
-    const subscriptions = new Subscriptions({ changed() {} }, new TopicCounters(Date.now));
+    const subscriptions = new Subscriptions(
+      { now: Date.now, watchGaps() {}, changed() {} },
+      new TopicCounters(Date.now),
+    );
     for (let i = 0; i < others; i++) subscriptions.add('topic', () => {});
     const before = process.cpuUsage();
     const ends = Array.from({ length: 1000 }, () => subscriptions.add('topic', () => {}));

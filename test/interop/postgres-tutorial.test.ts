@@ -1,13 +1,16 @@
 // Follows docs/tutorial.md step by step: writes its files, starts three processes, and runs its curl commands.
 // Only the ports and the ten seconds of the alarm are replaced.
+
 import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';
 import { appendFileSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { Cluster } from 'hearsay';
 import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
 import { type PostgresServer, startPostgres } from '../../scripts/postgres.ts';
 import { ROOT, readText } from '../helpers/files.ts';
 import { freePort, runChild, stopChild } from './children.ts';
+import { startNginx } from './nginx.ts';
 
 const POLL = { timeout: 60_000, interval: 50 };
 const STEP = { timeout: 180_000 };
@@ -122,16 +125,23 @@ test('tutorial step 2: the client reaches all instances, and sees no error when 
   expect(errorsOf(client)).toEqual([]);
 });
 
-test('tutorial step 3: an announcement reaches another process, whose streams end after a pause', STEP, async () => {
-  const servers = await begin(3);
-  const events = await follow(2);
-  await type(3);
-  await expect.poll(() => events.text, POLL).toBe('data: {"announcement":"We start at noon"}\n\n');
-  servers[2].child.kill('SIGSTOP');
-  await printed(servers[0], `auction-${ports[2]} has failed`);
-  servers[2].child.kill('SIGCONT');
-  await expect.poll(() => events.hasEnded, POLL).toBe(true);
-});
+test(
+  'tutorial step 3: an announcement reaches another process, also through a pause, and a crash ends its streams',
+  STEP,
+  async () => {
+    const servers = await begin(3);
+    const events = await follow(2);
+    await type(3);
+    await expect.poll(() => events.text, POLL).toBe('data: {"announcement":"We start at noon"}\n\n');
+    servers[2].child.kill('SIGSTOP');
+    await printed(servers[0], `auction-${ports[2]} has failed`);
+    await type(3);
+    servers[2].child.kill('SIGCONT');
+    await expect.poll(() => events.text.match(/noon/g), POLL).toHaveLength(2);
+    await stopChild(servers[0].child);
+    await expect.poll(() => events.hasEnded, POLL).toBe(true);
+  },
+);
 
 test('tutorial step 4: a setting reaches all processes, and one that restarts', STEP, async () => {
   const servers = await begin(4);
@@ -205,3 +215,70 @@ async function checkFaults(servers: Program[]): Promise<void> {
   await stopChild(servers[1].child);
   await untilAllAnswer();
 }
+
+// Guarantee shutdown-1
+test('behind nginx, ten rolling restarts lose no request, no actor and no message', { timeout: 400_000 }, async () => {
+  appendFileSync(
+    join(folder, 'app.mjs'),
+    "cluster.subscribe('events', ({ data }) => cluster.publish('echo', data));\n",
+  );
+  const servers = await begin(7);
+  const nginx = await startNginx(folder, ports);
+  await using watcher = await Cluster.start({ name: 'watcher', bind: '127.0.0.1:0', seeds });
+  const [announced, echoing, problems] = [new Set<string>(), new Set<string>(), [] as unknown[]];
+  const onGap = (gap: unknown) => problems.push(gap);
+  watcher.subscribe(
+    'events',
+    ({ data }) => {
+      const { id, isSold } = JSON.parse(`${Buffer.from(data)}`);
+      if (!isSold) announced.add(id);
+    },
+    { onGap },
+  );
+  watcher.subscribe('echo', ({ from }) => echoing.add(from), { onGap });
+  await watcher.subscribed();
+
+  const lots: string[] = [];
+  let [isDeploying, streams] = [true, 0];
+  const repeat = async (request: () => Promise<Response>): Promise<void> => {
+    while (isDeploying) {
+      const response = await request();
+      const text = await response.text();
+      if (!response.ok) problems.push(`${response.status} ${text}`);
+    }
+  };
+  const body = JSON.stringify({ bidder: 'eve', cents: 100 });
+  const post = () => {
+    lots.push(`nginx-${lots.length}`);
+    return fetch(`${nginx.url}/lots/${lots.at(-1)}/bids`, {
+      method: 'POST',
+      headers: { 'content-type': 'application/json' },
+      body,
+    });
+  };
+  const stream = () => fetch(`${nginx.url}/events?${streams++}`);
+  const note = (error: unknown) => isDeploying && problems.push(error);
+  const load = [post, post, post, post].map((request) => repeat(request).catch(note));
+  for (const _ of ports) repeat(stream).catch(note);
+
+  for (let restart = 0; restart < 10; restart++) {
+    const i = restart % ports.length;
+    servers[i].child.kill('SIGTERM');
+    await expect.poll(async () => (await fetch(url(i, '/healthz'))).status, POLL).toBe(503);
+    await nginx.route(ports.toSpliced(i, 1));
+    expect([await servers[i].exit, servers[i].output]).toEqual([
+      0,
+      expect.not.stringMatching(/Error|HEARSAY_(SHUTDOWN|MESSAGES|STATE)/),
+    ]);
+    servers[i] = await startServer(i);
+    await nginx.route(ports);
+  }
+  isDeploying = false;
+  await Promise.all(load);
+  await expect.poll(() => lots.filter((lot) => !announced.has(lot)), POLL).toEqual([]);
+  expect([problems, echoing.size, streams > 3, lots.length > 100]).toEqual([[], 3, true, true]);
+  for (let at = 0; at < lots.length; at += 50) {
+    const states = await Promise.all(lots.slice(at, at + 50).map((lot) => get(0, `/lots/${lot}`)));
+    expect(states.filter(({ cents }) => cents !== 100)).toEqual([]);
+  }
+});

@@ -45,6 +45,31 @@ it('a release without publish() gets what is published, and 2382bf0 is left alon
   await first.subscribed();
   const texts = Array.from({ length: 2000 }, (_, i) => `${i}`.padEnd(i % 500 ? 10 : 200_000));
   for (const text of texts) await first.publish('t', text);
+  await first.flush();
   await expect.poll(() => heard.length, POLL).toBe(texts.length);
   expect(heard.toSorted()).toEqual(texts.toSorted());
+});
+
+it('release 98bc2e88 confirms a flush(), and gets no gap from a member that subscribes and leaves', async () => {
+  const options = { bind: '127.0.0.1:0', profile: 'lan' } as const;
+  await using old: Cluster = await (await importRelease('INTEROP_ROUTED')).Cluster.start({ ...options, name: 'old' });
+  const seeds = [old.self.address];
+  await using leaf = await Cluster.start({ role: 'leaf', name: 'leaf', seeds });
+  await leaf.publish('other', 'x');
+  await expect(leaf.flush()).rejects.toMatchObject({ code: 'ERR_TOPIC_UNSUPPORTED' });
+  await using current = await Cluster.start({ ...options, name: 'current', seeds });
+  const heard: string[] = [];
+  old.subscribe('out', ({ data }) => heard.push(textOf(data)), { onGap: ({ reason }) => heard.push(reason) });
+  current.subscribe('in', ({ data }) => current.publish('out', data));
+  await Promise.all([old.subscribed(), current.subscribed()]);
+  const texts = Array.from({ length: 100 }, (_, i) => `${i}`.padEnd(50_000));
+  for (const [i, text] of texts.entries()) {
+    await current.publish('out', text);
+    if (i % 49 === 0) await current.flush();
+  }
+  await old.publish('in', 'last');
+  await expect.poll(() => heard.at(-1), POLL).toBe('last');
+  await current.shutdown();
+  await expect.poll(() => old.member('current')?.status, POLL).toBe('left');
+  expect([heard, (await old.stats()).links?.faults]).toEqual([[...texts, 'last'], 0]);
 });

@@ -1,6 +1,8 @@
+import { createServer } from 'node:http';
 import { describe, expect, it } from 'vitest';
 import { textOf } from '../../src/util/bytes.ts';
 import { joined } from '../helpers/simulations.ts';
+import { listen, publishSteadily, scene } from '../topics/scene.ts';
 
 async function together() {
   const sim = joined(3, { seed: 1, profile: 'fast' });
@@ -55,7 +57,7 @@ describe('cluster.shutdown()', () => {
   it('leaves although one step throws and one hangs, and then rejects with both', async () => {
     const { sim, leaver, other } = await together();
     let hasRun = false;
-    const close = [() => Promise.reject(new Error('broken')), { close: () => {} }, () => (hasRun = true)];
+    const close = [() => Promise.reject(new Error('broken')), { close: (_done) => {} }, () => (hasRun = true)];
     await expect(leaver.shutdown({ close, timeoutMs: 3000 })).rejects.toMatchObject({
       errors: [{ message: 'broken' }, { code: 'ERR_TIMEOUT', message: expect.stringContaining('close[1]') }],
     });
@@ -68,4 +70,85 @@ describe('cluster.shutdown()', () => {
     await expect(leaver.shutdown({ close: [{} as never] })).rejects.toMatchObject({ code: 'ERR_ARGUMENT_INVALID' });
     expect(leaver.registry().own[0]?.status).toBe('passing');
   });
+});
+
+describe('work that runs when a shutdown begins', () => {
+  const sleep = (sim, name, ms) => new Promise((resolve) => sim.node(name).link.clock.after(ms, resolve));
+
+  // Guarantee shutdown-3
+  it('each entry has its own deadline, after a delay in which the node is not ready', async () => {
+    const { sim, clusters, warnings } = await scene(1);
+    const [steps, beganMs] = [[], sim.nowMs];
+    const step = (ms) => () => steps.push(Math.round(sim.nowMs - beganMs)) && sleep(sim, 'n0', ms);
+    expect(clusters[0].isReady).toBe(true);
+    const ended = clusters[0].shutdown({ delayMs: 500, close: [step(1e6), step(2000), step(1e6), step(0)] });
+    expect(clusters[0].isReady).toBe(false);
+    await expect(ended).rejects.toMatchObject({ code: 'ERR_TIMEOUT' });
+    expect([steps, warnings[0]]).toEqual([
+      [500, 10_500, 12_500, 22_500],
+      ['HEARSAY_SHUTDOWN', 'HEARSAY_SHUTDOWN'],
+    ]);
+  });
+
+  // Guarantee shutdown-2
+  it.each([0, 100])('a listener that publishes after %i ms passes on all that it has got', async (ms) => {
+    const { sim, clusters, warnings } = await scene(3);
+    const [source, relay, sink] = clusters;
+    const [taken, passed] = [listen(sim, relay, 'in'), listen(sim, sink, 'out')];
+    const pass = ({ data }) => relay.publish('out', data);
+    relay.subscribe('in', ms ? (message) => sleep(sim, 'n1', ms).then(() => pass(message)) : pass);
+    const traffic = publishSteadily(sim, [source], 'in');
+    await traffic(50);
+    await Promise.all([relay.shutdown(), traffic(200)]);
+    expect(taken.ids.length).toBeGreaterThanOrEqual(50);
+    expect([passed.ids, passed.gaps, taken.gaps, warnings.flat()]).toEqual([taken.ids, [], [], []]);
+  });
+
+  it('a listener that answers a broadcast after publishing has closed causes a warning, and no crash', async () => {
+    const { sim, clusters, warnings } = await scene(2);
+    const [source, relay] = clusters;
+    relay.subscribe('in', ({ data }) => void relay.publish('out', data));
+    relay.subscribe('in', ({ data }) => sleep(sim, 'n1', 1).then(() => relay.publish('out', data)));
+    sim.rule(({ to }) => (to === 'n1' ? { delayMs: 50 } : undefined));
+    await Promise.all([source.broadcast('x', { topic: 'in' }), relay.leave({ lingerMs: 200 })]);
+    expect(warnings[1]).toEqual(['HEARSAY_SHUTDOWN']);
+  });
+
+  it('a listener that hangs is given up with a warning, and one that awaits leave() is not waited for', async () => {
+    const { sim, clusters, warnings } = await scene(3);
+    clusters[1].subscribe('end', () => new Promise(() => {}));
+    for (const cluster of clusters.slice(1)) cluster.subscribe('end', () => cluster.leave());
+    await clusters[0].publish('end', '');
+    await sim.untilAsync(() => clusters[2].isStopped, 1000);
+    await sim.untilAsync(() => clusters[1].isStopped, 4000);
+    expect(warnings).toEqual([[], ['HEARSAY_SHUTDOWN'], []]);
+  });
+
+  it.each([1, 3])(
+    'a request calls shards while all %i hosts end, and they end before the next entry',
+    async (count) => {
+      const { sim, clusters } = await scene(count);
+      const open = clusters.map(() => 0);
+      const hosts = clusters.map((cluster, i) =>
+        cluster.shards('s', {
+          count: 8,
+          gain: () => ({ at: open[i]++ }),
+          answer: () => 'ok',
+          lose: () => Uint8Array.of(open[i]--),
+        }),
+      );
+      await Promise.all(hosts.map((host) => host.settled()));
+      const [answers, openAtEnd] = [[], []];
+      const ends = clusters.map((cluster, i) => {
+        const close = async () => {
+          await sleep(sim, cluster.name, 700);
+          answers.push(...(await Promise.all([...'abcdefgh'].map((key) => hosts[i].ask(key, '').then(textOf)))));
+          await sleep(sim, cluster.name, 700);
+        };
+        return cluster.shutdown({ close: [{ server: createServer(), close }, () => openAtEnd.push(open[i])] });
+      });
+      await Promise.all(ends);
+      expect([answers, openAtEnd]).toEqual([new Array(8 * count).fill('ok'), open.map(() => 0)]);
+    },
+  );
 });

@@ -334,11 +334,11 @@ it('members that leave at once are not reported as dead', LONG_SWEEP, async () =
 });
 
 describe('a delegate whose streams reach only the sender', () => {
-  /** Returns what the other receivers have heard, with each receiver in turn as that delegate. */
-  async function broadcastPastEach(bytes, count, ack) {
-    const results = [];
-    for (const victim of range(7)) {
-      const { sim, clusters } = await scene(8, PLAIN);
+  /** Lets each receiver in turn be that delegate. */
+  async function broadcastPastEach(members, bytes, count, ack) {
+    const warned = [];
+    for (const victim of range(members - 1)) {
+      const { sim, clusters, warnings } = await scene(members, PLAIN);
       const [sender, ...others] = clusters;
       const heard = others.map((cluster) => listen(sim, cluster, 't'));
       sim.rule(({ kind, from, to }) =>
@@ -346,24 +346,33 @@ describe('a delegate whose streams reach only the sender', () => {
       );
       for (const i of range(count)) {
         void sender.broadcast(stamped(sim, i, bytes), { topic: 't', ack });
-        await sim.runAsync(20);
+        await sim.runAsync(50);
       }
       await sim.runAsync(15_000);
-      results.push(...heard.toSpliced(victim, 1));
+      for (const { ids, gaps } of heard.toSpliced(victim, 1)) {
+        expect([ids.sort((a, b) => a - b), gaps]).toEqual([range(count), []]);
+      }
+      const lateMs = heard
+        .toSpliced(victim, 1)
+        .flatMap((one) => one.lateMs)
+        .sort((a, b) => a - b);
+      expect(lateMs[Math.floor(0.99 * lateMs.length)]).toBeLessThan(500);
+      warned.push(...warnings[victim + 1]);
     }
-    return results;
+    return warned;
   }
 
-  it.each([
-    [16_000, 60],
-    [100_000, 20],
-  ])('makes nobody else miss a broadcast of %i B', LONG, async (bytes, count) => {
-    for (const { ids } of await broadcastPastEach(bytes, count, true))
-      expect(ids.sort((a, b) => a - b)).toEqual(range(count));
+  // Guarantee topic-2
+  it('delays nobody else, and warns', async () => {
+    expect(await broadcastPastEach(8, 4000, 20, false)).toContain('HEARSAY_CANNOT_FORWARD');
   });
 
-  it('causes a gap wherever a broadcast without reports is missed', LONG, async () => {
-    for (const { ids, gaps } of await broadcastPastEach(16_000, 60, false))
-      expect(ids.length === 60 || gaps.length > 0).toBe(true);
+  it.each([
+    [6, 4000, 100, true],
+    [8, 16_000, 60, true],
+    [8, 16_000, 60, false],
+    [8, 100_000, 20, true],
+  ])('delays nobody else among %i members: %i B, %i times, ack %s', LONG, async (...input) => {
+    await broadcastPastEach(...input);
   });
 });

@@ -103,7 +103,7 @@ it('a subscriber that never had TCP gets a gap, both sides warn, and messages ar
   const heard = listen(sim, clusters[1], 't');
   const allow = dropTcp(sim, 'n1');
   await clusters[0].publish('t', stamped(sim, 0));
-  await sim.runAsync(8000);
+  await sim.runAsync(10_000);
   expect(heard.gaps).toEqual(['loss']);
   for (const codes of warnings) expect(codes).toContain('HEARSAY_MESSAGES_UNSENT');
   allow();

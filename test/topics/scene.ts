@@ -38,6 +38,17 @@ export function listen(sim, cluster, topic) {
   return heard;
 }
 
+/** Returns a function that lets each cluster publish a numbered message every ms, for that many ms. */
+export function publishSteadily(sim, clusters, topic) {
+  let id = 0;
+  return async (ms) => {
+    for (const end = id + ms; id < end; id++) {
+      for (const cluster of clusters) void cluster.publish(topic, stamped(sim, id));
+      await sim.runAsync(1);
+    }
+  };
+}
+
 export const range = (count) => Array.from({ length: count }, (_, i) => i);
 
 export const dropTcp = (sim, name) =>

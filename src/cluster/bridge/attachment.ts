@@ -29,3 +29,6 @@ export interface Attachment {
 export const ATTACH: unique symbol = Symbol.for('hearsay.attach');
 /** Property key of the method that tells an attached Cluster that its process has ended. */
 export const CRASH: unique symbol = Symbol.for('hearsay.crash');
+
+/** The key of the method by which the simulator says that another node has got its Cluster. */
+export const MEET: unique symbol = Symbol.for('hearsay.meet');

@@ -119,6 +119,8 @@ export interface Bridge {
   barrier(run: () => void): void;
   /** Calls `run` in the next iteration of the event loop. If this method is absent, the clock's soon() is used. */
   nextPass?(run: () => void): void;
+  /** False for a member without a Cluster, which exists only in a simulation. */
+  hasProgram?(member: string): boolean;
   members(): readonly MemberInfo[];
   member(name: string): MemberInfo | undefined;
   /** Shared memory with the members; undefined when they are not shared. */
@@ -146,6 +148,8 @@ export type ToWorker =
   | { readonly kind: 'peerLinks'; readonly commands: readonly LinkCommand[] }
   | { readonly kind: 'maps'; readonly commands: readonly MapCommand[] }
   | { readonly kind: 'found'; readonly id: number; readonly result: SourceResult }
+  /** The program's thread blocks until `done` is set (last-writes.ts). */
+  | { readonly kind: 'exiting'; readonly done: Int32Array }
   | { readonly kind: 'taken' }
   | { readonly kind: 'recovered' };
 

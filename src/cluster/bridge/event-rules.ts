@@ -55,6 +55,7 @@ const RULES: Readonly<Record<Exclude<RuntimeEvent['type'], Consumed>, EventRule>
   request: CONTROL,
   leafRequest: CONTROL,
   conflict: CONTROL,
+  cannotForward: CONTROL,
   mapSent: { lane: LANE.control, overflow: 'keep' },
   message: MESSAGE,
   topic: MESSAGE,

@@ -3,6 +3,7 @@ import { isFeatureEvent } from '../../protocol/base/events.ts';
 import type { GossipEvent, MemberEventName, MemberInfo, ProtocolEvent } from '../../protocol/base/types.ts';
 import type { FeatureEvent, MapEvent } from '../../protocol/built-in.ts';
 import { formatAddress } from '../../util/address.ts';
+import type { WarningCode } from '../../util/errors.ts';
 import type { RequestEvent, RequestLayer } from '../features/calls/requests.ts';
 import type { Subscriptions } from '../features/topics/topics.ts';
 import { checkEventNames } from '../input/mistakes.ts';
@@ -24,6 +25,7 @@ const SAME_ABSENCE_MS = 2000;
 /** The parts of a Cluster that get events before its program does. */
 export interface Receivers {
   subscriptions(): Subscriptions;
+  warn(code: WarningCode, fields: object, message: string): void;
   member(member: MemberInfo): void;
   revised(member: MemberInfo): void;
   zone(zone: string, isLost: boolean): void;
@@ -126,6 +128,13 @@ export class Dispatch {
         return;
       case 'gap':
         this.#receivers.subscriptions().deliverGap(feature.reason);
+        return;
+      case 'cannotForward':
+        this.#receivers.warn(
+          'HEARSAY_CANNOT_FORWARD',
+          { member: from },
+          `this node cannot pass broadcasts on to ${JSON.stringify(from)}; allow TCP between the two`,
+        );
         return;
       case 'hold':
         this.held.add(from, feature.lane);

@@ -60,7 +60,7 @@ export class EventBatcher<T> {
   /** The first event of each batch that waits in a lane. */
   *heads(lane: number): Generator<T> {
     const batches = this.#lanes[lane];
-    for (let i = 0; i < (batches?.size ?? 0); i++) yield batches?.at(i)?.events[0] as T;
+    for (let i = 0; i < (batches?.size ?? 0); i++) yield* batches?.at(i)?.events.slice(0, 1) ?? [];
   }
 
   release(): void {
@@ -80,6 +80,12 @@ export class EventBatcher<T> {
   drained(): Promise<void> {
     if (this.#batches === 0) return Promise.resolve();
     return new Promise((resolve) => this.#waiting.push(resolve));
+  }
+
+  /** Resolves when the events that wait now have been delivered, however many follow them. */
+  caughtUp(): Promise<unknown> {
+    const busy = this.#lanes.flatMap(({ size }, lane) => (size > 0 ? lane : []));
+    return Promise.all(busy.map((lane) => new Promise<void>((resolve) => this.#add([], resolve, lane))));
   }
 
   #add(events: readonly T[], taken: () => void, lane: number): void {

@@ -5,6 +5,7 @@ import { DgramSocket } from '../../transport/udp-dgram.ts';
 import { type Address, formatAddress } from '../../util/address.ts';
 import { ByteReader } from '../../util/byte-reader.ts';
 import { textOf } from '../../util/bytes.ts';
+import { within } from '../../util/deadline.ts';
 import { ERROR_CODES, HearsayError } from '../../util/errors.ts';
 import { MS } from '../../util/options.ts';
 import { systemNonces } from '../../wire/crypto.ts';
@@ -13,10 +14,13 @@ import { labelBytes } from '../../wire/label.ts';
 import { PacketEnvelope } from '../../wire/packet.ts';
 import { aborted, stopped, whenAborted } from '../bridge/abort.ts';
 import { checkLeafMessage, type Delivery } from '../bridge/delivery.ts';
+import { systemClock } from '../bridge/system-clock.ts';
 import type { Message } from '../events/events.ts';
 import type { LogLevel } from '../events/logger.ts';
 import type { Answers } from '../features/calls/requests.ts';
 import {
+  type FlushOptions,
+  flushSignal,
   type PublishOptions,
   type SubscriptionOptions,
   selfOption,
@@ -38,7 +42,7 @@ import { LeafOffers } from './offers.ts';
 import { type LeafOptions, type LeafSettings, leafSettings } from './options.ts';
 import { LeafPublisher } from './publisher.ts';
 import { LeafRegistry } from './registry.ts';
-import { encodeMixed, parseMixed, piecesOf } from './request.ts';
+import { encodeMixed, parseFarewell, parseMixed, piecesOf } from './request.ts';
 import { LeafSubscriber } from './subscriber.ts';
 
 /** How long start() waits for a core member, ms. */
@@ -52,6 +56,8 @@ const ANSWER_MS = 10_000;
 /** The same for topics. It outlasts a poll and all retransmissions, so no request arrives after its successor. */
 const TOPICS_MS = 60_000;
 const ASK_TIMEOUT_MS = 5000;
+/** How long leave() waits for running listeners, ms. */
+const LISTENERS_MS = 5000;
 
 /** A message for a leaf. */
 export type LeafMessage = Pick<Message, 'from' | 'data'> & {
@@ -108,9 +114,11 @@ export class Leaf extends EventEmitter<LeafEventMap> implements AsyncDisposable 
     ask: (core, request) => this.#request(FRAME.ask, [encodeMixed(request)], core, TOPICS_MS),
     warn: (code, message) => this.#log('warn', { code }, message),
   });
-  readonly #publisher = new LeafPublisher(async (request, data) =>
-    this.#request(FRAME.ask, [encodeMixed(request, data)], await this.#home(), TOPICS_MS),
-  );
+  readonly #publisher = new LeafPublisher({
+    home: (isUsable) => this.#home(isUsable),
+    ask: (core, request, data = new Uint8Array(0)) =>
+      this.#request(FRAME.ask, [encodeMixed(request, data)], core, TOPICS_MS),
+  });
   #onPlan: (() => void) | undefined;
   readonly #resolver: NodeJS.Timeout;
 
@@ -260,6 +268,16 @@ export class Leaf extends EventEmitter<LeafEventMap> implements AsyncDisposable 
     await sent;
   }
 
+  /**
+   * Resolves when the subscribers have what this leaf has published so far: see Cluster.flush(). Rejects with
+   * ERR_TIMEOUT when the leaf has lost the core member that took the messages.
+   */
+  async flush(options: FlushOptions = {}): Promise<void> {
+    const signal = flushSignal(options);
+    if (this.#stopping) throw stopped();
+    await this.#publisher.flush(signal);
+  }
+
   /** Names of the core members to which another leaf is attached; empty when there is no such leaf. */
   async find(name: string): Promise<string[]> {
     const fields = new ByteReader(await this.#request(FRAME.find, [textField(targetArgument('name', name))]));
@@ -306,9 +324,13 @@ export class Leaf extends EventEmitter<LeafEventMap> implements AsyncDisposable 
 
   /**
    * Notifies the core members that the leaf is leaving, then stops. `await using` does the same.
-   * Published messages get five seconds to be sent; after that their promises reject.
+   * Running listeners get five seconds. So do published messages, whose promises reject after that.
    */
   async leave(): Promise<void> {
+    const { calls, index } = this.#subscriber.subscriptions;
+    calls.exemptCaller();
+    this.#subscriber.stop();
+    if (index.size > 0 && !(await within(systemClock(false), LISTENERS_MS, calls.finished()))) this.#warnOfListener();
     if (this.#publisher.settled) await this.#publisher.drain();
     this.#engine.leave();
     await this.stop();
@@ -329,6 +351,7 @@ export class Leaf extends EventEmitter<LeafEventMap> implements AsyncDisposable 
     this.#forgetSignal();
     this.#lookups.abort();
     this.#subscriber.stop();
+    this.#subscriber.subscriptions.calls.close(this.#warnOfListener);
     this.#endStart();
     clearTimeout(this.#timer);
     clearInterval(this.#resolver);
@@ -338,6 +361,9 @@ export class Leaf extends EventEmitter<LeafEventMap> implements AsyncDisposable 
     this.#onPlan?.();
     this.#log('info', {}, 'leaf stopped');
   }
+
+  readonly #warnOfListener = (): void =>
+    this.#log('warn', { code: 'HEARSAY_SHUTDOWN' }, 'this leaf stops before its listeners have finished');
 
   #log(level: LogLevel, fields: object, message: string): void {
     this.#settings.logger[level]({ leaf: this.name, ...fields }, message);
@@ -352,14 +378,16 @@ export class Leaf extends EventEmitter<LeafEventMap> implements AsyncDisposable 
   }
 
   /** The oldest long-term session. A temporary one could be closed under a request that must not be repeated. */
-  #home(): Promise<number | undefined> {
-    return new Promise<number | undefined>((resolve, reject) => {
+  #home(isUsable: (core: number) => boolean): Promise<number> {
+    return new Promise((resolve, reject) => {
       const timer = setTimeout(() => reject(noAnswer()), ANSWER_MS);
       this.#onPlan = () => {
-        if (this.#engine.homes.length === 0 && !this.#stopping) return;
+        const home = this.#engine.homes.find(isUsable);
+        if (home === undefined && !this.#stopping) return;
         clearTimeout(timer);
         this.#onPlan = undefined;
-        resolve(this.#engine.homes[0]);
+        if (home === undefined || this.#stopping) reject(stopped());
+        else resolve(home);
       };
       this.#onPlan();
     });
@@ -383,7 +411,11 @@ export class Leaf extends EventEmitter<LeafEventMap> implements AsyncDisposable 
       const { from, payload, via } = event;
       this.emit('message', { from, data: payload.slice(), via });
     } else if (event.type === 'nameTaken') this.#isNameTaken = true;
-    else if (event.type === 'neighbour') {
+    else if (event.type === 'farewell') {
+      const farewell = parseFarewell(event.data);
+      if (farewell) this.#publisher.onFarewell(event.session, farewell);
+      else this.#engine.stats.packetsRefused++;
+    } else if (event.type === 'neighbour') {
       // A leaf can work with neighbouring leaves alone, so start() need not wait for a core member any longer.
       if (!this.#settings.requireJoin) this.#endStart();
     } else {

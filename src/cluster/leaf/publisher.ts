@@ -1,12 +1,24 @@
+import { flushAborted, lostSince, messagesLost } from '../../topics/flushes.ts';
+import { BoundedMap } from '../../util/bounded-map.ts';
 import { concatBytes } from '../../util/bytes.ts';
+import { within } from '../../util/deadline.ts';
 import { HearsayError } from '../../util/errors.ts';
-import type { TopicRequest } from './request.ts';
+import { systemClock } from '../bridge/system-clock.ts';
+import { type Farewell, parseMixed, type TopicRequest } from './request.ts';
 
 /** Messages share a request up to this size. */
 const BATCH_BYTES = 64 * 1024;
-/** The most requests that wait. publish() rejects beyond it. */
-const BATCHES_MAX = 256;
+/** The most that waits. publish() rejects beyond it. */
+export const LEAF_QUEUE_BYTES = 256 * BATCH_BYTES;
 const DRAIN_MS = 5000;
+/** The number of past core members that are remembered. */
+const CORES_MAX = 64;
+
+export interface LeafPublisherPort {
+  /** Resolves with the oldest session that `isUsable`. Rejects when there is none in time, or the leaf has stopped. */
+  home(isUsable: (core: number) => boolean): Promise<number>;
+  ask(core: number, request: TopicRequest, data?: Uint8Array): Promise<Uint8Array>;
+}
 
 interface Batch {
   readonly messages: [topic: string, data: Uint8Array][];
@@ -18,11 +30,19 @@ interface Batch {
 export class LeafPublisher {
   /** Resolves when all messages so far were sent, or have failed. undefined before the first. */
   settled: Promise<void> | undefined;
-  readonly #ask: (request: TopicRequest, data: Uint8Array) => Promise<unknown>;
+  readonly #port: LeafPublisherPort;
   readonly #batches: Batch[] = [];
+  /** The sessions whose members take no more messages, each with its farewell once that has come. */
+  readonly #leaving = new BoundedMap<number, Farewell | undefined>(CORES_MAX);
+  /** For each session, the answer to its first batch since the last flush(). */
+  readonly #unflushed = new BoundedMap<number, unknown>(CORES_MAX);
+  /** The error of a batch since the last flush(). */
+  #failure: unknown;
+  /** The latest flush(), until a caller has got its result. */
+  #unreported: Promise<void> | undefined;
 
-  constructor(ask: (request: TopicRequest, data: Uint8Array) => Promise<unknown>) {
-    this.#ask = ask;
+  constructor(port: LeafPublisherPort) {
+    this.#port = port;
   }
 
   /** Throws ERR_TOPIC_LIMIT. */
@@ -31,7 +51,7 @@ export class LeafPublisher {
     const bytes = data.length + 6 * topic.length + 16;
     let batch = this.#batches.at(-1);
     if (!batch || batch.bytes + bytes > BATCH_BYTES) {
-      if (this.#batches.length >= BATCHES_MAX)
+      if (this.#batches.length * BATCH_BYTES >= LEAF_QUEUE_BYTES)
         throw new HearsayError('ERR_TOPIC_LIMIT', 'publish: too many messages wait for the core member; await them');
       // A failure also rejects the batches that wait behind it, so that they do not time out one after the other.
       const sent = (batch?.sent ?? this.settled ?? Promise.resolve())
@@ -40,23 +60,79 @@ export class LeafPublisher {
       const messages: Batch['messages'] = [];
       batch = { messages, sent, bytes: 0 };
       this.#batches.push(batch);
-      this.settled = sent.catch(() => {});
+      this.settled = sent.catch((error: unknown) => {
+        this.#failure = error;
+      });
     }
     batch.messages.push([topic, data]);
     batch.bytes += bytes;
     return batch.sent;
   }
 
-  /** Resolves when the messages so far are settled, or after DRAIN_MS. */
-  drain(): Promise<void> {
-    return new Promise((resolve) => {
-      const timer = setTimeout(resolve, DRAIN_MS);
-      void Promise.resolve(this.settled).then(() => resolve(clearTimeout(timer)));
+  flush(signal: AbortSignal | undefined): Promise<void> {
+    if (signal?.aborted) return Promise.reject(flushAborted(signal, []));
+    const flushed = this.#flush(this.#unreported);
+    this.#unreported = flushed;
+    return new Promise((resolve, reject) => {
+      const abort = (): void => reject(flushAborted(signal as AbortSignal, []));
+      signal?.addEventListener('abort', abort);
+      flushed
+        .finally(() => {
+          signal?.removeEventListener('abort', abort);
+          if (!signal?.aborted && this.#unreported === flushed) this.#unreported = undefined;
+        })
+        .then(resolve, reject);
     });
+  }
+
+  /** The member has left, and has answered every request that it has run. */
+  onFarewell(core: number, farewell: Farewell): void {
+    this.#leaving.set(core, farewell);
+  }
+
+  /** Resolves when the messages so far are settled, or after DRAIN_MS. */
+  drain(): Promise<unknown> {
+    return within(systemClock(false), DRAIN_MS, Promise.resolve(this.settled));
   }
 
   async #send(messages: Batch['messages']): Promise<void> {
     const heads = messages.map(([topic, { length }]) => [topic, length] as const);
-    await this.#ask({ do: 'publish', messages: heads }, concatBytes(messages.map(([, data]) => data)));
+    const bytes = concatBytes(messages.map(([, data]) => data));
+    for (;;) {
+      const core = await this.#port.home((session) => !this.#leaving.has(session));
+      try {
+        const { head } = parseMixed(await this.#port.ask(core, { do: 'publish', messages: heads }, bytes));
+        if (!this.#unflushed.has(core)) this.#unflushed.set(core, head);
+        return;
+      } catch (error) {
+        if (this.#leaving.has(core)) continue;
+        if ((error as HearsayError).code !== 'ERR_CLUSTER_STOPPED') throw error;
+        this.#leaving.set(core, undefined);
+      }
+    }
+  }
+
+  async #flush(earlier: Promise<void> | undefined): Promise<void> {
+    await Promise.allSettled([earlier, this.settled]);
+    const [unflushed, failure] = [[...this.#unflushed], this.#failure];
+    this.#unflushed.clear();
+    this.#failure = undefined;
+    if (failure) throw failure;
+    const lost = new Set((await Promise.all(unflushed.map(([core, since]) => this.#lostAt(core, since)))).flat());
+    if (lost.size > 0) throw messagesLost([...lost]);
+    await earlier;
+  }
+
+  async #lostAt(core: number, since: unknown): Promise<readonly string[]> {
+    if (typeof since !== 'number')
+      throw new HearsayError('ERR_TOPIC_UNSUPPORTED', 'flush: the core member is of a release without flush()');
+    try {
+      return parseMixed(await this.#port.ask(core, { do: 'flush', since })).head as string[];
+    } catch (error) {
+      const farewell = this.#leaving.get(core);
+      if (farewell) return lostSince(farewell, since);
+      if ((error as HearsayError).code !== 'ERR_TIMEOUT') throw error;
+      throw new HearsayError('ERR_TIMEOUT', 'flush: the core member that took the messages does not answer');
+    }
   }
 }

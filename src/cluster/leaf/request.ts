@@ -12,12 +12,19 @@ export interface LeafService extends Omit<ServiceOptions<string, Meta>, 'check'>
 
 /** The most topics and prefixes to which one leaf subscribes. */
 export const LEAF_TOPICS_MAX = 1024;
+const FAREWELL_BYTES_MAX = 1000;
 
 /** A feed is a leaf's queue of published messages at a core member. A higher `feed` replaces it with an empty one. */
 export type TopicRequest =
   | { readonly do: 'subscribe'; readonly feed: number; readonly changes: readonly InterestChange[] }
   | { readonly do: 'poll'; readonly feed: number }
+  /** The answer lists the members that may lack a batch after `since`. */
+  | { readonly do: 'flush'; readonly since: number }
+  /** The answer is a `since` that covers these messages; `true` from a release without flush(). */
   | { readonly do: 'publish'; readonly messages: readonly (readonly [topic: string, length: number])[] };
+
+/** What a core member tells its leaves when it leaves: who may have missed messages, and up to which batch. */
+export type Farewell = readonly (readonly [member: string, serial: number])[];
 
 /** The answer to `poll`. The data of the messages follow it, and the gap comes after them. */
 export interface Polled {
@@ -63,4 +70,20 @@ export function piecesOf(bytes: Uint8Array, lengths: readonly number[]): Uint8Ar
     at += length;
     return bytes.slice(at - length, at);
   });
+}
+
+/** Keeps the latest losses that fit into a packet. */
+export function encodeFarewell(losses: Farewell): Uint8Array {
+  const latest = losses.toSorted((a, b) => b[1] - a[1]);
+  while (latest.length > 1 && encodeMixed(latest).length > FAREWELL_BYTES_MAX) latest.length >>= 1;
+  return encodeMixed(latest);
+}
+
+/** undefined when the bytes are malformed. */
+export function parseFarewell(data: Uint8Array): Farewell | undefined {
+  try {
+    return (parseMixed(data).head as Farewell).map(([member, serial]) => [String(member), Number(serial)]);
+  } catch {
+    return undefined;
+  }
 }

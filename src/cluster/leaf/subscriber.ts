@@ -45,8 +45,15 @@ export class LeafSubscriber {
 
   constructor(port: LeafSubscriberPort) {
     this.#port = port;
-    const changed = (): void => queueMicrotask(() => void this.#update());
-    this.subscriptions = new Subscriptions({ watchGaps() {}, changed }, new TopicCounters(Date.now), LEAF_TOPICS_MAX);
+    const changed = (): number => {
+      queueMicrotask(() => void this.#update());
+      return 0;
+    };
+    this.subscriptions = new Subscriptions(
+      { now: Date.now, watchGaps() {}, changed },
+      new TopicCounters(Date.now),
+      LEAF_TOPICS_MAX,
+    );
   }
 
   subscribed(): Promise<void> {
@@ -143,9 +150,7 @@ export class LeafSubscriber {
 
   /** Each message has a microtask of its own, so that a listener that throws affects no other. */
   deliver(from: string, topic: string, data: Uint8Array): void {
-    queueMicrotask(() => {
-      for (const { listener } of this.subscriptions.index.match(topic)) listener({ from, topic, data, via: 'stream' });
-    });
+    queueMicrotask(() => this.subscriptions.deliverMessage({ from, topic, data, via: 'stream' }));
   }
 
   /** Resolves with undefined when the feed has ended. */

@@ -1,36 +1,160 @@
+import { callLayer, type LayerCaller } from '../../layers/call.ts';
+import { OUTCOME, REQUEST_KIND } from '../../layers/messages/requests.ts';
 import type { GossipEvent, MemberInfo } from '../../protocol/base/types.ts';
+import { Outages } from '../../topics/outages.ts';
+import { NOTICE } from '../../topics/wire.ts';
 import { BoundedMap } from '../../util/bounded-map.ts';
+import type { Clock } from '../../util/clock.ts';
+import { STATUS } from '../../wire/constants.ts';
 
-/** Broadcasts are repaired for this long, ms. Two processes that find each other sooner have missed nothing. */
+/** Two processes that find each other within this time, ms, repair their broadcasts and report their own losses. */
 const REPAIRED_MS = 5000;
-const DEAD_MAX = 1024;
+/** With the slowest profile, a member may be out of reach for this long before it is declared dead, ms. */
+const UNDETECTED_MS = 120_000;
+/** A member asks about its absence within this time of its return, ms. */
+const ASKED_MS = 15_000;
+const ANSWER_MS = 3000;
+/** In a larger cluster, a returning member would get too many questions. Each return is a gap there. */
+const ASKING_MEMBERS_MAX = 512;
+const ABSENCES_MAX = 1024;
+/** The answer that rules a gap out. Older releases answer with no bytes. */
+const NOTHING_MISSED = 1;
 
-/** Finds the changes of membership after which this member may have missed a broadcast. */
+export interface AbsencesPort extends LayerCaller {
+  readonly clock: Clock;
+  /** The living members, if there are at most `max`. */
+  living(max: number): readonly MemberInfo[] | undefined;
+  maySend(member: MemberInfo): boolean;
+  hasProgram(member: string): boolean;
+  /** When this member last broadcast with a topic. */
+  broadcastMs(): number;
+  gap(reason: 'failure' | 'partition'): void;
+}
+
+interface Absence {
+  /** Tells a returning process from a new one, even when clocks differ. */
+  readonly startedMs: number;
+  readonly fromMs: number;
+  untilMs?: number;
+  /** True when the member cannot rely on its publishers to report what it has missed. */
+  hasMissed?: boolean;
+}
+
+/**
+ * Finds the changes of membership after which this member may have missed a message of any topic. Published messages
+ * survive a short outage, but broadcasts do not. So after one, this member asks whether there were any.
+ */
 export class Absences {
-  readonly #wallMs: () => number;
+  /** False until the program subscribes. */
+  isWatched = false;
+  readonly #port: AbsencesPort;
   readonly #startedMs: number;
-  /** The start times of dead members, which tell a returning process from a new one even when clocks differ. */
-  readonly #dead = new BoundedMap<string, number>(DEAD_MAX);
+  readonly #absences = new BoundedMap<string, Absence>(ABSENCES_MAX);
+  readonly #outages: Outages;
+  readonly #zoneOutages: Outages;
+  /** When a process last joined for the first time, or left. It has kept nothing for the members that were away. */
+  #turnoverMs = Number.NEGATIVE_INFINITY;
 
-  constructor(wallMs: () => number) {
-    this.#wallMs = wallMs;
-    this.#startedMs = wallMs();
+  constructor(port: AbsencesPort) {
+    this.#port = port;
+    this.#startedMs = port.clock.wallMs();
+    this.#outages = new Outages(port.clock, () => this.#gap('failure'));
+    this.#zoneOutages = new Outages(port.clock, () => this.#gap('partition'));
   }
 
-  /** Returns the reason of the gap that this event causes, if any. */
-  gapOf(event: GossipEvent): 'failure' | 'partition' | undefined {
-    if (event.type === 'dead') {
-      this.#dead.set(event.member.name, event.member.startedMs);
-      return 'failure';
+  onEvent(event: GossipEvent): void {
+    if (event.type === 'zone') this.#onZone(event.zone, event.isLost);
+    else if (event.type === 'rejoined') this.#ask();
+    else if (!('member' in event && this.#port.maySend(event.member))) return;
+    else if (event.type === 'dead') this.#onDead(event.member);
+    else if (event.type === 'join') this.#onJoin(event.member);
+    else if (event.type === 'leave') this.#turnoverMs = this.#port.clock.now();
+  }
+
+  /** Answers the question of another member. Returns false when the event is none. */
+  answers(event: GossipEvent): boolean {
+    const isNotice = event.type === 'request' && event.requestKind === REQUEST_KIND.routing;
+    if (!isNotice || event.payload[0] !== NOTICE.missed) return false;
+    const data = Uint8Array.of(this.#mayHaveMissed(event.from) ? 0 : NOTHING_MISSED);
+    const answer = { to: event.from, id: event.id, outcome: OUTCOME.answer, data };
+    // The call fails only when the node has stopped.
+    this.#port.clock.soon(() => void callLayer(this.#port, 'messages', 'answer', answer).catch(() => undefined));
+    return true;
+  }
+
+  stop(): void {
+    this.isWatched = false;
+    this.#outages.stop();
+    this.#zoneOutages.stop();
+  }
+
+  #mayHaveMissed(member: string): boolean {
+    const nowMs = this.#port.clock.now();
+    const absence = this.#absences.get(member);
+    if (!absence || nowMs - (absence.untilMs ?? nowMs) > ASKED_MS) return nowMs - this.#port.broadcastMs() < ASKED_MS;
+    return absence.hasMissed !== false;
+  }
+
+  #onZone(zone: string, isLost: boolean): void {
+    if (isLost) this.#zoneOutages.begin(zone, 0);
+    else if (this.#zoneOutages.end(zone, 0)) this.#ask();
+    else this.#gap('partition');
+  }
+
+  #onDead({ name, startedMs, crashed, status }: MemberInfo): void {
+    // The row may already be that of the next process with this name.
+    if (status !== STATUS.dead) {
+      this.#gap('failure');
+      return;
     }
-    const wasApart =
-      event.type === 'join' ? this.#wasApart(event.member) : event.type === 'zone' || event.type === 'rejoined';
-    return wasApart ? 'partition' : undefined;
+    const fromMs = this.#port.clock.now();
+    const last = this.#absences.get(name);
+    const isUnasked = last?.hasMissed === true && fromMs - (last.untilMs ?? fromMs) < ASKED_MS;
+    this.#absences.set(name, { startedMs, fromMs: isUnasked ? last.fromMs : fromMs });
+    if (crashed) this.#gap('failure');
+    else this.#outages.begin(name, startedMs);
   }
 
-  #wasApart({ name, startedMs }: MemberInfo): boolean {
-    const isBack = this.#dead.get(name) === startedMs;
-    this.#dead.delete(name);
-    return isBack || (startedMs > 0 && this.#wallMs() - Math.max(startedMs, this.#startedMs) > REPAIRED_MS);
+  #onJoin({ name, startedMs }: MemberInfo): void {
+    const { clock, broadcastMs } = this.#port;
+    const absence = this.#absences.get(name);
+    const isShort = this.#outages.end(name, startedMs);
+    if (absence?.startedMs === startedMs) {
+      absence.untilMs = clock.now();
+      absence.hasMissed = !isShort || absence.fromMs <= Math.max(this.#turnoverMs, broadcastMs() + UNDETECTED_MS);
+      if (isShort) this.#ask(name);
+      else this.#gap('partition');
+      return;
+    }
+    this.#absences.delete(name);
+    this.#turnoverMs = clock.now();
+    if (startedMs > 0 && clock.wallMs() - Math.max(startedMs, this.#startedMs) > REPAIRED_MS) this.#gap('partition');
+  }
+
+  /** Reports a gap unless this member, or else every member, rules it out. */
+  #ask(member?: string): void {
+    if (!this.isWatched) return;
+    const port = this.#port;
+    port.clock.soon(async () => {
+      const others = port.living(ASKING_MEMBERS_MAX)?.filter(port.maySend);
+      if (!others) return this.#gap('partition');
+      const to = (member === undefined ? others.map(({ name }) => name) : [member]).filter(port.hasProgram);
+      const request = {
+        to,
+        requestKind: REQUEST_KIND.routing,
+        data: Uint8Array.of(NOTICE.missed),
+        timeoutMs: ANSWER_MS,
+      };
+      const result = await callLayer(port, 'messages', 'ask', request).catch(() => undefined);
+      // A member that is away again is asked when it returns.
+      const isRuledOut =
+        result?.silent.every((name) => this.#outages.has(name)) &&
+        result.answers.every(({ data }) => data[0] === NOTHING_MISSED);
+      if (!isRuledOut) this.#gap('partition');
+    });
+  }
+
+  #gap(reason: 'failure' | 'partition'): void {
+    if (this.isWatched) this.#port.gap(reason);
   }
 }

@@ -64,6 +64,8 @@ const STOPPED: Outcome = { ok: false, detail: 'stopped' };
 
 /** Runs the commands of a Cluster on its engine. */
 export class CommandRunner {
+  /** When the program last broadcast with a topic. */
+  topicBroadcastMs = Number.NEGATIVE_INFINITY;
   readonly #layers = layerCallerOf((name, ...args) => this.call(name, ...args));
   readonly #driver: CommandDriver;
   /** Callbacks for 'done' events, by the engine's request id. */
@@ -191,6 +193,7 @@ export class CommandRunner {
       const unconfirmed = { delivered: 0, silent: 0, unconfirmed: engine.aliveCount - 1, silentNames: [] };
       if (engine.config.extensions) {
         checkBroadcast(data);
+        if (hasTopic) this.topicBroadcastMs = this.#driver.clock.now();
         const result = await this.#onTree<BroadcastCommands['send']['answer']>(hasTopic, (tree, now, answer) =>
           tree.send(now, { data, ...options }, answer),
         );

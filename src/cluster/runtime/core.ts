@@ -2,6 +2,7 @@ import type { LinkOwner } from '../../driver/links/peer-links.ts';
 import type { NodeDriver } from '../../driver/node-driver.ts';
 import type { Rejoiner } from '../../driver/rejoiner.ts';
 import type { GossipEvent, RowEventName } from '../../protocol/base/types.ts';
+import { STATUS } from '../../wire/constants.ts';
 import { Keyring } from '../../wire/keyring.ts';
 import type { RuntimeSink } from '../bridge/bridge.ts';
 import type { ChangeLog, RuntimeEvent, Wanted } from '../bridge/change-log.ts';
@@ -25,6 +26,8 @@ export interface CoreParts extends Pick<CommandDriver, 'clock' | 'pool' | 'resol
   readonly limits?: EventLimits | undefined;
   readonly backend: ClusterStats['backend'];
   readonly packets: ClusterStats['packets'];
+  /** See Bridge.hasProgram(). */
+  hasProgram?(member: string): boolean;
   transportStats(): Omit<ClusterStats['transport'], 'faults'>;
 }
 
@@ -35,7 +38,6 @@ export class RuntimeCore {
   readonly #outbox: EventOutbox;
   readonly #absences: Absences;
   readonly #stopFollowingKeys: () => void;
-  #watchesGaps = false;
   /** Events of the engine in this turn. */
   #events: RuntimeEvent[] = [];
 
@@ -45,7 +47,19 @@ export class RuntimeCore {
     const keyring = engine.config.keyring ?? new Keyring();
     this.#parts = parts;
     this.#outbox = new EventOutbox((events, taken) => sink.events(events, taken), parts.limits);
-    this.#absences = new Absences(() => clock.wallMs());
+    this.#absences = new Absences({
+      clock,
+      callLayer: (layer, command, args) => this.commands.call('layer', layer, command, args),
+      living: (max) =>
+        engine.aliveCount > max ? undefined : engine.members().filter(({ status }) => status <= STATUS.suspect),
+      maySend: ({ name, extended }) => extended && name !== engine.config.name,
+      hasProgram: (name) => parts.hasProgram?.(name) !== false,
+      broadcastMs: () => this.commands.topicBroadcastMs,
+      gap: (reason) => {
+        // The gap follows the events of the running turn, if there is one.
+        if (this.#events.push(gapEvent(reason)) === 1) clock.soon(() => this.#events.length > 0 && this.onTurnEnd());
+      },
+    });
     this.#stopFollowingKeys = keyring.onRemoval(() => warnings.noteKeyRemoved(engine.config.tcpTimeoutMs));
     engine.keepsBatches = true;
     engine.useQueue(this.#outbox);
@@ -57,7 +71,7 @@ export class RuntimeCore {
       turn: (step) => driver.turn(step),
       renewLeases: (request) => driver.renewLeases(request),
       watchGaps: () => {
-        this.#watchesGaps = true;
+        this.#absences.isWatched = true;
       },
       stats: () => this.#stats(),
       leaving: () => parts.rejoiner.stop(),
@@ -66,6 +80,7 @@ export class RuntimeCore {
 
   stop(): void {
     this.#stopFollowingKeys();
+    this.#absences.stop();
     this.commands.close();
   }
 
@@ -77,7 +92,7 @@ export class RuntimeCore {
   onEvent(event: GossipEvent): void {
     const { changes, driver, pool, warnings } = this.#parts;
     if (event.type === 'logged') this.#onLogged(changes as ChangeLog, event.count);
-    else if (!pool?.takes(event)) {
+    else if (!pool?.takes(event) && !this.#absences.answers(event)) {
       this.#follow(event);
       if (event.type === 'done') this.commands.onDone(event);
       else if (event.type === 'conflict' && event.member.name !== driver.engine.config.name) {
@@ -109,8 +124,7 @@ export class RuntimeCore {
     this.#parts.rejoiner.onEvent(event);
     if (event.type === 'dead' || event.type === 'leave')
       this.#events.push(fenceEvent('hold', event.member.name, LANE.program));
-    const reason = this.#absences.gapOf(event);
-    if (reason && this.#watchesGaps) this.#events.push(gapEvent(reason));
+    this.#absences.onEvent(event);
   }
 
   #onLogged(changes: ChangeLog, count: number): void {
@@ -130,7 +144,7 @@ export class RuntimeCore {
   #wanted(type: RowEventName): Wanted {
     const { pool, rejoiner, warnings } = this.#parts;
     if (type !== 'join') return type === 'dead' || type === 'leave' ? 'all' : 'none';
-    if (pool !== undefined || this.#watchesGaps || rejoiner.hasFailed || warnings.needsJoin(true)) return 'all';
+    if (pool !== undefined || this.#absences.isWatched || rejoiner.hasFailed || warnings.needsJoin(true)) return 'all';
     return warnings.needsJoin(false) ? 'remote' : 'none';
   }
 

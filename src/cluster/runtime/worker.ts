@@ -66,6 +66,11 @@ export function runEngineThread(): void {
       lookups.delete(message.id);
       return;
     }
+    if (message.kind === 'exiting') {
+      Atomics.store(message.done, 0, 1);
+      Atomics.notify(message.done, 0);
+      return;
+    }
     if (message.kind === 'recovered') {
       watch?.recovered();
       return;

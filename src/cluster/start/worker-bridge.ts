@@ -28,6 +28,7 @@ import { RowCache } from '../members/row-cache.ts';
 import type { SharedArenas } from '../members/shared-arenas.ts';
 import { SharedTableReader } from '../members/shared-table.ts';
 import type { RuntimeHooks, RuntimeSettings } from '../options.ts';
+import { finishWritesAtExit } from './last-writes.ts';
 import { programLinks } from './program-links.ts';
 
 /**
@@ -123,10 +124,13 @@ export class WorkerBridge implements Bridge {
       let bridge: WorkerBridge | undefined;
       const links = programLinks(
         (member) => bridge?.member(member)?.stalled === true,
-        (commands) =>
+        (commands) => {
+          // Only topic links send this command.
+          if (commands[0]?.kind === 'outlast') finishWritesAtExit(port, worker);
           port.postMessage(
             (packRecord(commands) ?? { kind: 'peerLinks', commands: withJoinedPieces(commands) }) satisfies ToWorker,
-          ),
+          );
+        },
         (events) => sink.peerLinks(events),
       );
       const abort = (): void => {

@@ -100,6 +100,7 @@ export class HandedLinks {
       const link = this.#links.get(command.id)?.link;
       if (!link) this.#commands.push(command);
       else if (command.kind === 'write') link.write(command.pieces, command.credit, command.wantsReceipt);
+      else if (command.kind === 'outlast') link.outlast();
       else link.close();
     }
     this.#flush();

@@ -18,6 +18,8 @@ import { whyFailed } from '../stream-problems.ts';
 export const TICK_MS = 1000;
 /** A side that has written nothing for this many ticks sends an empty record. */
 const KEEPALIVE_TICKS = 2;
+/** The silence that an outage of 5 s can cause: TCP's backoff doubles it, and it may begin just before a keepalive. */
+const OUTAGE_TICKS = 13;
 /** The limit on unsent bytes in the socket. A sender that respects its flow-control window never reaches it. */
 const UNSENT_BYTES_MAX = 2 * WINDOW_BYTES;
 /** Bytes added to each unsent record's size, so that UNSENT_BYTES_MAX also limits the number of tiny records. */
@@ -103,6 +105,7 @@ export class PeerLink {
    * against the other side.
    */
   #silentTicks = 0;
+  #silentTicksMax: number;
   #idleTicks = 0;
   #formerKeys: FormerKey[] = [];
 
@@ -111,6 +114,7 @@ export class PeerLink {
     this.#connection = connection;
     this.#nonce = nonce;
     this.#port = port;
+    this.#silentTicksMax = port.silentTicksMax;
   }
 
   /** Answers the other side's hello by sending our nonce. `theirs` is the nonce from that hello. */
@@ -165,10 +169,14 @@ export class PeerLink {
     this.#send(wantsReceipt ? RECORD_FLAG.wantsReceipt : 0, credit, pieces);
   }
 
+  outlast(): void {
+    this.#silentTicksMax = Math.max(this.#silentTicksMax, OUTAGE_TICKS);
+  }
+
   tick(): void {
     if (this.#formerKeys.length > 0) this.#keepKeys(this.#formerKeys.filter((one) => --one.ticksLeft > 0));
     if (this.#silentTicks >= KEEPALIVE_TICKS && this.#isOpen && this.#port.session?.isStalled()) this.#silentTicks = 0;
-    if (++this.#silentTicks > this.#port.silentTicksMax) this.#fail('nothing has arrived for too long', false);
+    if (++this.#silentTicks > this.#silentTicksMax) this.#fail('nothing has arrived for too long', false);
     else if (++this.#idleTicks >= KEEPALIVE_TICKS) this.#send(0, 0, []);
   }
 

@@ -3,8 +3,8 @@ import { assert } from '../../util/assert.ts';
 import { entriesOf, entryIdOf, SHORT_BATCH_BYTES_MAX } from '../../wire/batch.ts';
 import { isPlausible } from './combine.ts';
 import type { TreeDelivery } from './delivery.ts';
+import type { Receivers } from './health.ts';
 import { ALONE, type Interval, inTurn, intervalAt, isInside, LEVEL_MAX, rangeOf } from './interval.ts';
-import type { MemberStreams } from './member-streams.ts';
 import {
   AVOIDED_MAX,
   encodeMessage,
@@ -17,7 +17,6 @@ import {
 } from './message.ts';
 import { PART_BYTES } from './part.ts';
 import { parseRequest, type TreeRequest } from './request.ts';
-import type { Silence } from './silence.ts';
 import { DELIVERED, membersOf, NAMES_MAX, NOBODY, silentTally, sumOf, type Tally, UNCONFIRMED } from './tally.ts';
 import { type Asked, askedOf, newTask, type Task } from './task.ts';
 import { STREAM_MIN_MS, type Timeouts } from './timeouts.ts';
@@ -70,6 +69,8 @@ const ASKERS_MAX = 64;
 const STRAGGLER_FACTOR = 3;
 export const STRAGGLER_MS = 200;
 export const stragglerAgeMs = (medianMs: number): number => STRAGGLER_FACTOR * medianMs + STRAGGLER_MS;
+/** A delegate is late when it needs this many times as long for its interval as we did for it, and STRAGGLER_MS more. */
+const FORWARDING_FACTOR = 16;
 const NO_BYTES = new Uint8Array(0);
 
 /** A member, or our own program, that waits for our delivery report on the members of our interval at `level`. */
@@ -84,13 +85,14 @@ interface Asker {
 export interface ForwarderParts {
   readonly port: LayerPort;
   readonly delivery: TreeDelivery;
-  readonly streams: MemberStreams;
-  readonly silence: Silence;
+  readonly receivers: Receivers;
   readonly timeouts: Timeouts;
   /** How much longer an ack may take because our earlier messages are queued ahead of this one, ms. */
   queuedMs(): number;
   /** Charges `bytes` to the rate limit for data that other members request. Returns false when it is exceeded. */
   maySendLong(bytes: number): boolean;
+  /** Called when our stream has failed to a member that has got the message on another path. */
+  onStuck(receiver: MemberRef): void;
 }
 
 /**
@@ -103,6 +105,8 @@ export class Forwarder {
   readonly id: string;
   /** When the origin sent the message. Members expire it relative to this time, so it cannot circulate forever. */
   readonly startMs: number;
+  /** When we got the message. Each hop shortens its deadline, so `startMs` is too early for timing the receivers. */
+  readonly #receivedMs: number;
   readonly #parts: ForwarderParts;
   readonly #position: number;
   #message: TreeMessage;
@@ -133,6 +137,7 @@ export class Forwarder {
 
   constructor(nowMs: number, parts: ForwarderParts, position: number, message: TreeMessage) {
     this.#parts = parts;
+    this.#receivedMs = nowMs;
     this.#position = position;
     this.#message = message;
     this.startMs = nowMs - Math.max(0, REPORT_MS - message.timeMs);
@@ -235,6 +240,17 @@ export class Forwarder {
     const asked = this.#noteAnswer(nowMs, task, from, attempt);
     asked.isWorking = true;
     asked.unanswered = 0;
+    if (
+      this.isLong &&
+      !this.request &&
+      !task.single &&
+      task.asked.length === 1 &&
+      attempt === 1 &&
+      !this.#isFar(from)
+    ) {
+      task.backupMs = nowMs + STRAGGLER_MS + FORWARDING_FACTOR * (nowMs - (asked.sentMs[0] as number));
+      this.dueMs = Math.min(this.dueMs, task.backupMs);
+    }
     if (task.isAcked || task.isDone) return;
     task.isAcked = true;
     if (this.#message.wantsReport)
@@ -254,17 +270,23 @@ export class Forwarder {
     }
     this.#noteAnswer(nowMs, task, from, attempt);
     if (task.isDone) return;
-    if (this.isLong && !task.single) this.#resendToSilent(nowMs, task, tally.names);
+    if (this.isLong && !task.single && !this.request) {
+      const first = task.asked[0] as Asked;
+      // A backup has overtaken the first delegate, so the members behind it were not what it waited for.
+      if (first.member !== from && first.isWorking && tally.silent === 0)
+        this.#parts.receivers.note(nowMs, first.member, 'stuck');
+      this.#resendToSilent(nowMs, task, tally.names);
+    }
     this.#finishAnswered(nowMs, task, tally);
   }
 
   /**
-   * The origin sends its message directly to the members that a delegate reports as silent, because the fault may lie
-   * with the delegate's connections. The report does not wait for this.
+   * The origin sends its message directly to the members that a delegate reports as silent, because its backup may be
+   * stuck too. The report does not wait for this.
    */
   #resendToSilent(nowMs: number, { interval, from }: Task, names: readonly string[]): void {
     const { port, maySendLong } = this.#parts;
-    if (this.request || this.#message.origin !== port.self.name) return;
+    if (this.#message.origin !== port.self.name) return;
     for (const name of new Set(names)) {
       const member = port.find(name);
       if (member && member !== port.self && !this.#isFar(member) && maySendLong(this.bytes))
@@ -278,7 +300,7 @@ export class Forwarder {
       return;
     const isFar = ({ member }: Asked): boolean => this.#mayBeSlow(nowMs, member);
     if (this.isLong && this.#tasks.some(({ isDone, asked }) => !isDone && asked.some(isFar))) return;
-    this.#expectBy(this.startMs + stragglerAgeMs(nowMs - this.startMs));
+    this.#expectBy(this.#receivedMs + stragglerAgeMs(nowMs - this.#receivedMs));
   }
 
   /** Another zone is slower by nature, and the window has to adapt to its link. */
@@ -335,13 +357,27 @@ export class Forwarder {
     // The loop may add tasks.
     for (let i = 0; i < this.#tasks.length; i++) {
       const task = this.#tasks[i] as Task;
+      if (!task.isDone && task.backupMs <= nowMs) this.#backUp(nowMs, task);
       if (task.isDone) continue;
       if (task.dueMs <= nowMs && !this.#postpones(nowMs, task)) {
         if (left-- > 0) this.#proceed(nowMs, task);
         else task.dueMs = nowMs + 1;
       }
-      if (!task.isDone) this.dueMs = Math.min(this.dueMs, task.dueMs);
+      if (!task.isDone) this.dueMs = Math.min(this.dueMs, task.dueMs, task.backupMs);
     }
+  }
+
+  /** Gives the task a second delegate. The first report counts. */
+  #backUp(nowMs: number, task: Task): void {
+    // When we are late ourselves, the report may be unread.
+    const isLate = nowMs - task.backupMs > LATE * STRAGGLER_MS;
+    task.backupMs = isLate ? nowMs + STRAGGLER_MS : Number.POSITIVE_INFINITY;
+    const { receivers } = this.#parts;
+    const { member } = task.asked[0] as Asked;
+    if (isLate || !receivers.of(member).getsBackup(nowMs)) return;
+    this.#delegate(nowMs, task);
+    // There was no second delegate to compare with, so we serve the interval ourselves.
+    if (task.isDone) receivers.note(nowMs, member, 'stuck');
   }
 
   /** Replaces the delegates that still lack the message, so that the members behind them do not wait. */
@@ -350,7 +386,7 @@ export class Forwarder {
       const asked = task.asked.at(-1);
       if (task.isDone || !asked || asked.isWorking || task.asked.length > 1) continue;
       if (this.#mayBeSlow(nowMs, asked.member)) continue;
-      this.#parts.streams.noteStraggler(nowMs, asked.member);
+      this.#parts.receivers.note(nowMs, asked.member, 'slow');
       if (!task.single) this.#delegate(nowMs, task);
     }
   }
@@ -387,7 +423,7 @@ export class Forwarder {
    * long, it retries that member or tries another one.
    */
   #proceed(nowMs: number, task: Task): void {
-    const { port, silence, timeouts } = this.#parts;
+    const { port, receivers, timeouts } = this.#parts;
     const { interval, single } = task;
     const asked = task.asked.at(-1);
     const worker = task.asked.findLast(({ isWorking, unanswered }) => isWorking && unanswered < REQUESTS_MAX);
@@ -417,32 +453,41 @@ export class Forwarder {
       this.#plan(task, patientMs);
       return;
     }
-    if (asked) silence.begins(nowMs, port.view.places.positionOf(asked.member.name));
+    if (asked) receivers.note(nowMs, asked.member, 'silent');
     this.#delegate(nowMs, task);
   }
 
   /** Sends the message to the next member of the task's interval that can forward it. */
   #delegate(nowMs: number, task: Task): void {
-    const { port, streams, timeouts } = this.#parts;
+    const { port, timeouts } = this.#parts;
+    const member = this.#nextDelegate(nowMs, task);
+    if (member) {
+      this.#send(nowMs, task, member, task.interval.level);
+      // A part may have no other receiver to compare this delegate with, so it is compared with earlier parts.
+      if (this.#message.isPart && task.asked.length === 1) this.#expectBy(nowMs + timeouts.handOverMs + STRAGGLER_MS);
+      return;
+    }
+    // No member of this interval can forward the message, so send it to each one directly.
+    this.#add(nowMs, this.#singles(port.view.places, task.interval, task.from), task.isWrittenOff);
+    this.#finish(task, NOBODY);
+  }
+
+  #nextDelegate(nowMs: number, task: Task): MemberRef | undefined {
+    const { port, receivers } = this.#parts;
     const { interval } = task;
     const { places } = port.view;
     // The seed determines the delegates, the members that forward for us. A long, unsplit message uses our name, so
     // that all such messages reuse the same delegates and links. Any other message uses its id, to spread the load.
     const seed = this.isLong && !this.#message.isPart ? port.self.name : this.id;
     for (const i of inTurn(places, interval, seed)) {
-      if (!places.isSettled(i) || !places.has(i) || this.#isSilent(nowMs, places.position(i))) continue;
+      // The sender's list is trusted for this message only. If we kept it, one member could make us avoid any other.
+      if (!places.isSettled(i) || !places.has(i) || this.#message.avoided.includes(places.position(i))) continue;
       const member = places.member(i);
       if (!this.#isReadBy(member) || task.asked.some((one) => one.member === member)) continue;
       if ((!task.isWrittenOff && this.#isLost(member)) || this.#isStalled(nowMs, member)) continue;
-      if (this.isLong && streams.isStraggler(nowMs, member)) continue;
-      this.#send(nowMs, task, member, interval.level);
-      // A part may have no other receiver to compare this delegate with, so it is compared with earlier parts.
-      if (this.#message.isPart && task.asked.length === 1) this.#expectBy(nowMs + timeouts.handOverMs + STRAGGLER_MS);
-      return;
+      if (receivers.find(member)?.mayForward(nowMs, this.isLong) !== false) return member;
     }
-    // No member of this interval can forward the message, so send it to each one directly.
-    this.#add(nowMs, this.#singles(places, interval, task.from), task.isWrittenOff);
-    this.#finish(task, NOBODY);
+    return undefined;
   }
 
   /** True for the origin of a part, and for the stragglers that the origin serves itself. */
@@ -455,17 +500,17 @@ export class Forwarder {
   }
 
   #proceedAlone(nowMs: number, task: Task, member: MemberRef, sentMs: readonly number[]): void {
-    const { port, silence } = this.#parts;
+    const { port, receivers } = this.#parts;
     const isLiving = port.find(member.name) === member;
-    const graceMs = isLiving ? silence.graceUntilMs(member, sentMs[0] ?? nowMs) : nowMs;
+    const graceMs = isLiving && sentMs[0] !== undefined ? receivers.of(member).graceUntilMs(sentMs[0]) : nowMs;
     // A dead member gets only one attempt. Retries would keep this message in flight, and so delay later ones.
     if (sentMs.length < (isLiving ? ATTEMPTS_MIN : 1)) this.#send(nowMs, task, member, ALONE);
     else if (nowMs < graceMs && sentMs.length < WAITS_ALONE.length) {
       this.#send(nowMs, task, member, ALONE);
       this.#plan(task, Math.min(task.dueMs, graceMs));
     } else {
-      silence.begins(nowMs, port.view.places.positionOf(member.name));
-      silence.noteReported(nowMs, member);
+      receivers.note(nowMs, member, 'silent');
+      receivers.of(member).reportedMs = nowMs;
       this.#giveUp(nowMs, member);
       this.#finish(task, silentTally(1, member.name));
     }
@@ -477,11 +522,11 @@ export class Forwarder {
 
   /** True when this message needs a stream, and the member has completed none within the timeout. */
   #isStalled(nowMs: number, member: MemberRef): boolean {
-    return this.isLong && this.#parts.streams.stalledMs(nowMs, member) >= this.#parts.timeouts.streamMs;
+    return this.isLong && this.#parts.receivers.of(member).stalledMs(nowMs) >= this.#parts.timeouts.streamMs;
   }
 
   #send(nowMs: number, task: Task, to: MemberRef, level: number): void {
-    const { port, streams } = this.#parts;
+    const { port, receivers } = this.#parts;
     if (!port.has(to) || !this.#isReadBy(to)) {
       this.#sendPlain(to);
       this.#finish(task, UNCONFIRMED);
@@ -491,7 +536,7 @@ export class Forwarder {
     const asked = askedOf(task, to);
     const attempt = asked.sentMs.push(nowMs);
     this.#plan(task, nowMs + waitMs * (WAITS_ALONE[attempt - 1] ?? 1));
-    const avoided = level === ALONE ? [] : this.#silentIn(nowMs, task.interval);
+    const avoided = level === ALONE ? [] : this.#avoidedIn(nowMs, task);
     const timeMs = Math.max(1, this.#endMs - nowMs - EARLIER_WAITS * Math.min(waitMs, STREAM_MIN_MS));
     const message = this.#message;
     const hop = { level, attempt, waitMs: this.#packetWaitMs(), timeMs, avoided };
@@ -500,12 +545,19 @@ export class Forwarder {
     const isOverdue = isStalled || attempt > 1;
     if (!this.isLong || (isOverdue && message.isBatch && this.bytes <= SHORT_BATCH_BYTES_MAX))
       port.send(to, encodeMessage(message, message.data, hop), { isDense: true });
-    if (!this.isLong || asked.isStreaming || !streams.begin(nowMs, to, isStalled)) return;
+    // With two delegates at work, the member may have the message already. It then answers this request.
+    const mayHaveIt =
+      isOverdue || (message.avoided.length > 0 && message.avoided.includes(port.view.places.positionOf(to.name)));
+    if (this.isLong && level === ALONE && mayHaveIt) port.send(to, encodeShort(KIND.request, this.id, ALONE));
+    if (!this.isLong || asked.isStreaming || !receivers.of(to).beginStream(nowMs, isStalled)) return;
     asked.isStreaming = true;
     const done = (problem: string | undefined): void => {
       asked.isStreaming = false;
-      if (problem !== undefined) return;
-      streams.succeeded(to);
+      if (problem !== undefined) {
+        if (asked.hasOtherCopy) this.#parts.onStuck(to);
+        return;
+      }
+      receivers.of(to).onStreamed();
       // The member now has the message. Mark it as working, so that after a lost ack we only request its report, which
       // is cheaper than resending the message.
       asked.isWorking = true;
@@ -513,17 +565,11 @@ export class Forwarder {
     port.send(to, encodeMessage(message, NO_BYTES, hop), { isReliable: true, isDense: true, tail: message.data, done });
   }
 
-  /**
-   * True when we, or the sender of this message, have found the member at this position silent. The sender's list is
-   * trusted for this message only. If we kept it, one malicious member could make us avoid any member in all
-   * broadcasts.
-   */
-  #isSilent(nowMs: number, position: number): boolean {
-    return this.#parts.silence.has(nowMs, position) || this.#message.avoided.includes(position);
-  }
-
-  #silentIn(nowMs: number, interval: Interval): number[] {
-    const own = this.#parts.silence.list(nowMs, (position) => isInside(interval, position));
+  /** The members that the task's delegate must not choose as its own delegates. */
+  #avoidedIn(nowMs: number, { interval, asked }: Task): number[] {
+    const { port, receivers } = this.#parts;
+    const own = receivers.avoided(nowMs, this.isLong, (position) => isInside(interval, position));
+    if (this.isLong) own.push(...asked.slice(0, -1).map(({ member }) => port.view.places.positionOf(member.name)));
     const passedOn = this.#message.avoided.filter(
       (position) => isInside(interval, position) && !own.includes(position),
     );
@@ -558,10 +604,10 @@ export class Forwarder {
    * because the sender may have noticed that the network is slow at the moment.
    */
   #packetWaitMs(to?: MemberRef): number {
-    const { port, silence, timeouts, queuedMs } = this.#parts;
+    const { receivers, timeouts, queuedMs } = this.#parts;
     const waitMs = timeouts.packetMs(to !== undefined && this.#isFar(to));
     // A member that is known to be silent gets only the base timeout, so that a dead member cannot slow down a burst.
-    if (to && !silence.isEmpty && silence.lasts(port.view.places.positionOf(to.name))) return waitMs;
+    if (to && receivers.find(to)?.staysSilent) return waitMs;
     return Math.max(waitMs + queuedMs(), Math.ceil(BELIEF * this.#message.waitMs));
   }
 
@@ -593,14 +639,15 @@ export class Forwarder {
   #noteAnswer(nowMs: number, task: Task, from: MemberRef, attempt: number): Asked {
     const asked = task.asked.find(({ member }) => member === from) as Asked;
     const sentMs = asked.sentMs[attempt - 1];
-    const { silence, port, timeouts } = this.#parts;
+    const { receivers, timeouts } = this.#parts;
     if (sentMs !== undefined) timeouts.noteAnswer(from, sentMs, nowMs);
     if (sentMs !== undefined && this.isLong) timeouts.noteStream(nowMs - sentMs);
     else if (sentMs !== undefined) timeouts.notePacket(nowMs - sentMs, this.#isFar(from));
     if (sentMs !== undefined && !task.single && this.#message.isPart && this.bytes >= PART_BYTES)
       timeouts.noteHandOver(nowMs - sentMs);
     this.#hasAnswers = true;
-    if (!silence.isEmpty) silence.ends(port.view.places.positionOf(from.name));
+    asked.hasOtherCopy ||= attempt === 0 && !asked.isWorking;
+    receivers.find(from)?.onAnswer();
     return asked;
   }
 
@@ -653,7 +700,7 @@ export class Forwarder {
     const names: string[] = [];
     for (let i = first; i < end; i++) {
       const member = task.single ?? places.member(i);
-      const takesNoParts = this.#message.isPart && this.#parts.streams.stalledMs(nowMs, member) >= SILENT_MS;
+      const takesNoParts = this.#message.isPart && this.#parts.receivers.of(member).stalledMs(nowMs) >= SILENT_MS;
       if (!takesNoParts && !this.#isLost(member)) return;
       if (names.length < NAMES_MAX) names.push(member.name);
     }

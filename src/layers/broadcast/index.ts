@@ -10,8 +10,8 @@ import { plainDelivery, type TreeDelivery } from './delivery.ts';
 import { DIGEST_BYTES_MAX, encodeDigest, missingFrom, Transfers } from './digest.ts';
 import { Forwarder, type ForwarderParts } from './forwarder.ts';
 import { GapRepair } from './gaps.ts';
+import { Receivers } from './health.ts';
 import { ALONE } from './interval.ts';
-import { MemberStreams } from './member-streams.ts';
 import {
   encodeShort,
   KIND,
@@ -25,7 +25,6 @@ import { OrderedReceiver } from './order.ts';
 import { Outgoing } from './outgoing.ts';
 import { BroadcastReceiver, type TreeAnswerRequest } from './receiver.ts';
 import { ASKED, parseRequest, type TreeRequest } from './request.ts';
-import { Silence } from './silence.ts';
 import type { Tally } from './tally.ts';
 import { Timeouts } from './timeouts.ts';
 
@@ -37,6 +36,7 @@ export const BROADCAST_MS = 10_000;
 /** The rate limit for data that other members request from us (missed messages and long reports), bytes per second. */
 export const ASKED_BYTES_MAX = 4 * 1024 * 1024;
 const SECOND_MS = 1000;
+const WARNING_PAUSE_MS = 60_000;
 /** The minimum interval between two scans for old messages, ms. */
 const FORGET_STEP_MS = 100;
 /** Each of our messages in flight adds MESSAGE_MS to the ack timeout, up to QUEUED_MS_MAX in total. */
@@ -46,7 +46,7 @@ const QUEUED_MS_MAX = 128;
  * After a long pause, messages are dropped for this long, ms. They may have waited in the sockets, and their age does
  * not include that time. A sender retransmits the recent ones.
  */
-const BACKLOG_READ_MS = 300;
+export const BACKLOG_READ_MS = 300;
 const FULL = 'too many broadcasts are under way; wait for one of them';
 
 /** Arguments of the command `send`. */
@@ -127,6 +127,7 @@ export class Broadcast implements Layer {
   /** Bytes that others have asked for in the second that began at #askedFromMs. */
   #askedBytes = 0;
   #askedFromMs = 0;
+  #warnedMs = Number.NEGATIVE_INFINITY;
   dueMs: number | undefined;
 
   constructor(port: BuiltInPort, delivery: TreeDelivery, ordered = new OrderedReceiver()) {
@@ -136,11 +137,15 @@ export class Broadcast implements Layer {
     this.#parts = {
       port,
       delivery,
-      streams: new MemberStreams(),
-      silence: new Silence(),
+      receivers: new Receivers(port.view),
       timeouts: new Timeouts(port.view),
       queuedMs: () => Math.min(QUEUED_MS_MAX, Math.max(0, this.#outgoing.inFlight - 1) * MESSAGE_MS),
       maySendLong: (bytes) => this.#maySendLong(bytes),
+      onStuck: ({ name }) => {
+        if (this.#nowMs - this.#warnedMs < WARNING_PAUSE_MS || !port.find(name)) return;
+        this.#warnedMs = this.#nowMs;
+        port.report({ type: 'cannotForward' }, name);
+      },
     };
     this.#outgoing = new Outgoing(this.#parts, {
       nowMs: () => this.#nowMs,

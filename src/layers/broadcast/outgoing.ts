@@ -179,7 +179,9 @@ export class Outgoing {
     const isShort = parcel.length <= PACKET_BYTES_MAX;
     if (isShort) parcel.bytesMax = PACKET_BYTES_MAX;
     (isShort ? this.#byPacket : this.#byStream).push(() => {
-      const { wantsReport, isBatch } = parcel;
+      const { isBatch } = parcel;
+      // A delegate may receive streams although it can open none, and only its report shows that.
+      const wantsReport = parcel.wantsReport || !isShort;
       const place = this.#placeOf(parcel);
       this.#begin({ id: this.#nextId(), data: this.#finishParcel(parcel), wantsReport, isBatch, place }, (tally) =>
         this.#settle(parcel, tally),

@@ -68,7 +68,7 @@ export class StragglerQueue {
       if (forwarder.dueMs <= nowMs) forwarder.tick(nowMs);
       if (forwarder.isOver) this.forwarders.delete(id);
     }
-    const takesNothing = this.#isGone || this.#parts.streams.stalledMs(nowMs, this.#member) >= SILENT_MS;
+    const takesNothing = this.#isGone || this.#parts.receivers.of(this.#member).stalledMs(nowMs) >= SILENT_MS;
     for (let next = this.#waiting.first; next; next = this.#waiting.first) {
       const hasCapacity = this.#window.hasCapacity() && this.forwarders.size < PARTS_MAX;
       if (!hasCapacity && !takesNothing) return;

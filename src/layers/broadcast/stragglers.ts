@@ -68,12 +68,12 @@ export class Stragglers {
   }
 
   #separate(names: readonly string[], isOverdue: boolean): void {
-    const { port, streams } = this.#parts;
+    const { port, receivers } = this.#parts;
     for (const name of names) {
       const member = port.find(name);
       if (!member || member === port.self || this.#queues.has(member) || this.#queues.size >= SKIPPED_MAX) continue;
       // A slow delegate delays the median itself, so its lateness needs no second proof.
-      if (!isOverdue && !streams.isStraggler(this.#port.nowMs(), member)) continue;
+      if (!isOverdue && !receivers.of(member).is('slow', this.#port.nowMs())) continue;
       // A part must cross the link to another zone only once.
       if (port.zones && port.zones.zoneOf(member) !== port.zones.own) continue;
       this.#queues.set(member, new StragglerQueue(this.#parts, member, this.#port.nowMs));

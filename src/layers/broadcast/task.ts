@@ -10,6 +10,8 @@ export interface Asked {
   requests: number;
   /** True when the member has the message, and will report. */
   isWorking: boolean;
+  /** True when the member has confirmed the message before our stream arrived. */
+  hasOtherCopy: boolean;
   /** The number of report requests since its last answer. */
   unanswered: number;
   /** True while a stream with the message is open. TCP retransmits, so a second stream would only compete with it. */
@@ -31,6 +33,8 @@ export interface Task {
   /** True when the current member has acknowledged the message, and will report. */
   isAcked: boolean;
   dueMs: number;
+  /** When a second delegate gets the message, because the first has it and does not report. */
+  backupMs: number;
   /** True when the current member got more time, because our own process was busy. */
   isPostponed: boolean;
   /** Nothing is left to do. */
@@ -50,6 +54,7 @@ export function newTask(interval: Interval, from: number, single?: MemberRef): T
     asked: [],
     isAcked: false,
     dueMs: 0,
+    backupMs: Number.POSITIVE_INFINITY,
     isPostponed: false,
     isDone: false,
     isWrittenOff: false,
@@ -60,7 +65,15 @@ export function newTask(interval: Interval, from: number, single?: MemberRef): T
 export function askedOf(task: Task, member: MemberRef): Asked {
   const last = task.asked.at(-1);
   if (last?.member === member) return last;
-  const asked = { member, sentMs: [], isWorking: false, requests: 0, unanswered: 0, isStreaming: false };
+  const asked = {
+    member,
+    sentMs: [],
+    isWorking: false,
+    hasOtherCopy: false,
+    requests: 0,
+    unanswered: 0,
+    isStreaming: false,
+  };
   task.asked.push(asked);
   return asked;
 }

@@ -86,6 +86,10 @@ export class AttachedLeaves {
   #sweepMs = Number.POSITIVE_INFINITY;
   /** True when #sweep() skipped its last check for silent leaves, because its timer was late. */
   #wasLate = false;
+  /** Set when this member has left. */
+  #parting:
+    | { readonly farewell: Uint8Array; readonly untold: Set<AttachedLeaf>; readonly done: () => void }
+    | undefined;
   /** When tick() is due. */
   dueMs = Number.POSITIVE_INFINITY;
 
@@ -115,9 +119,23 @@ export class AttachedLeaves {
     else done();
   }
 
+  /** Sends each leaf to its other core members, once it has confirmed our answers so far. */
+  dismiss(farewell: Uint8Array, done: () => void): void {
+    this.#parting = { farewell, untold: new Set(this.#bySession.values()), done };
+    if (this.size === 0) done();
+    for (const leaf of this.#bySession.values()) this.#part(leaf);
+  }
+
+  #part(leaf: AttachedLeaf): void {
+    const parting = this.#parting;
+    if (!parting || leaf.channel.size > 0 || !parting.untold.delete(leaf)) return;
+    this.#port.send(leaf.address, encodeLeafMessage(LEAF_MESSAGE.gone, leaf.session, [], parting.farewell), BARE);
+    if (parting.untold.size === 0) parting.done();
+  }
+
   receive(nowMs: number, from: MemberRef, message: LeafMessage): void {
     if (message.kind === LEAF_MESSAGE.hello) {
-      this.#hello(nowMs, from, message);
+      if (!this.#parting) this.#hello(nowMs, from, message);
       return;
     }
     const leaf = this.#bySession.get(message.number);
@@ -135,6 +153,7 @@ export class AttachedLeaves {
     else if (message.kind === LEAF_MESSAGE.bye) this.#end(nowMs, leaf);
     else if (message.kind !== LEAF_MESSAGE.part || !leaf.channel.onPart(nowMs, message)) this.#port.refuse();
     this.#plan(leaf);
+    this.#part(leaf);
   }
 
   /**

@@ -66,6 +66,7 @@ export interface LeavesCommands {
   answer: { args: LeafAnswer; answer: undefined };
   asker: { args: number; answer: Asker | undefined };
   gone: { args: number; answer: undefined };
+  dismiss: { args: Uint8Array; answer: undefined };
 }
 
 /**
@@ -73,7 +74,7 @@ export interface LeavesCommands {
  * attaches to two core members. They forward broadcasts to it, and act on its behalf wherever the member list is
  * needed.
  *
- * The layer's commands are `send`, `find`, `count`, `answer`, `asker` and `gone`. The command `gone` waits until a
+ * The layer's commands are in LeavesCommands. The command `gone` waits until a
  * leaf's session has ended.
  *
  * A leaf's request reaches the program as an event: the request's number (f64), then the request.
@@ -161,6 +162,7 @@ class Leaves implements Layer {
       answer(undefined);
     } else if (name === 'asker') answer(this.#askerOf(args));
     else if (name === 'gone') this.#leaves.whenGone(args, () => answer(undefined));
+    else if (name === 'dismiss') this.#leaves.dismiss(args, () => answer(undefined));
     else refuseCommand(name, answer);
   }
 

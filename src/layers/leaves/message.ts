@@ -20,7 +20,7 @@ export const LEAVES_LAYER = 7;
  *   heartbeat session | position, flags                every 2 s; the position is that of the last pulse
  *   pulse     session | position, ids                  answers a heartbeat with the ids of the next broadcasts, and
  *                                                      the position of the last of them
- *   gone      session                                  "I do not know you"
+ *   gone      session | | farewell                     "I do not know you", or with a farewell "I have left"
  *   part      session | frame, index and count u16 each | bytes
  *   got       session | frame, index
  *   bye       session

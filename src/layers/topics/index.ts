@@ -2,7 +2,7 @@ import type { BuiltInKind, BuiltInLayer, BuiltInPort } from '../../protocol/buil
 import type { MemberRef } from '../../protocol/layer.ts';
 import { countEntries } from '../../wire/batch.ts';
 import type { TreeDelivery } from '../broadcast/delivery.ts';
-import { Broadcast, broadcast } from '../broadcast/index.ts';
+import { BACKLOG_READ_MS, Broadcast, broadcast } from '../broadcast/index.ts';
 import { OrderedReceiver } from '../broadcast/order.ts';
 import type { AnyCommand } from '../command.ts';
 import { isFrame } from './frame.ts';
@@ -61,7 +61,10 @@ export class Topics implements BuiltInLayer, TreeDelivery {
   }
 
   receive(nowMs: number, from: MemberRef, body: Uint8Array): void {
-    if (!this.#lossNotices.receive(from, body)) this.tree.receive(nowMs, from, body);
+    if (this.#lossNotices.receive(from, body)) return;
+    const isFirst = this.#tree === undefined;
+    this.tree.receive(nowMs, from, body);
+    if (isFirst && nowMs - this.#port.host.resumedMs < BACKLOG_READ_MS) this.resumed();
   }
 
   ackPayload(nowMs: number): Uint8Array | undefined {
@@ -81,8 +84,9 @@ export class Topics implements BuiltInLayer, TreeDelivery {
     this.tree.command(nowMs, ...call);
   }
 
+  /** A pause loses only broadcasts, so it is no gap in a cluster without them. */
   resumed(): void {
-    if (this.#port.host.queue) this.#port.report({ type: 'gap', reason: 'pause' });
+    if (this.#tree && this.#port.host.queue) this.#port.report({ type: 'gap', reason: 'pause' });
   }
 
   deliver(_: string, origin: string, data: Uint8Array, isBatch: boolean): boolean {

@@ -11,6 +11,8 @@ export interface Listener {
   /** The messages that must still arrive, unless a gap comes. */
   readonly owed: Set<number>;
   readonly received: Set<number>;
+  /** The id of the first message that was sent after it began. */
+  readonly firstId: number;
   /** The last published message that has arrived from each process. */
   readonly last: Map<string, number>;
   gaps: number;
@@ -25,6 +27,10 @@ interface Sent {
 
 /** The reference model of messages with a topic. Each method throws when a guarantee is broken. */
 export class MessageLedger {
+  /** False while no fault keeps a member from knowing what it has lost. A gap then needs a lost message. */
+  isInDoubt = false;
+  /** The gaps that came without doubt, each with the number of messages before it. */
+  readonly #certainGaps: [Listener, number][] = [];
   readonly #sent: Sent[] = [];
   readonly #listeners = new Set<Listener>();
 
@@ -36,6 +42,7 @@ export class MessageLedger {
       isConfirmed: false,
       owed: new Set(),
       received: new Set(),
+      firstId: this.#sent.length,
       last: new Map(),
       gaps: 0,
     };
@@ -79,6 +86,7 @@ export class MessageLedger {
   /** A gap excuses the messages that were sent before it. */
   gap(listener: Listener): void {
     listener.gaps++;
+    if (!this.isInDoubt) this.#certainGaps.push([listener, this.#sent.length]);
     for (const id of listener.owed) if (this.#sent[id]?.verb !== 'send') listener.owed.delete(id);
   }
 
@@ -86,6 +94,17 @@ export class MessageLedger {
   get missing(): string | undefined {
     for (const listener of this.#listeners) for (const id of listener.owed) return this.#describe(listener, id);
     return undefined;
+  }
+
+  /** Describes a subscription that has had a gap, although all its messages have arrived. */
+  get needlessGap(): string | undefined {
+    const [listener] =
+      this.#certainGaps.find(([one, count]) =>
+        this.#sent
+          .slice(one.firstId, count)
+          .every(({ verb, topic }, i) => verb === 'send' || !matches(one, topic) || one.received.has(one.firstId + i)),
+      ) ?? [];
+    return listener && `the subscription ${JSON.stringify(listener.topic)} of ${listener.process}`;
   }
 
   get gaps(): number {

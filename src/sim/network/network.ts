@@ -73,6 +73,9 @@ export type Verdict = 'pass' | 'drop' | { readonly delayMs: number };
  */
 export type Rule = (hop: Hop, random: Prng) => Verdict | undefined;
 
+/** The rules that partition() has made. */
+const CUTS = new WeakSet<Rule>();
+
 /** Reordered packets take up to this many times the usual delay. */
 const REORDER_FACTOR = 10;
 
@@ -102,6 +105,12 @@ export class Network {
     return () => {
       this.#rules.delete(rule);
     };
+  }
+
+  /** @internal True while a partition() separates the two nodes. */
+  isCut(from: string, to: string, nowMs: number): boolean {
+    const hop: Hop = { from, to, kind: 'stream', lengthBytes: 0, nowMs };
+    return [...this.#rules].some((rule) => CUTS.has(rule) && rule(hop, this.#random) === 'drop');
   }
 
   /** Removes all rules. The options stay. */
@@ -190,7 +199,9 @@ export class Network {
 export function partition(left: Iterable<string>, right: Iterable<string>): Rule {
   const a = new Set(left);
   const b = new Set(right);
-  return ({ from, to }) => ((a.has(from) && b.has(to)) || (b.has(from) && a.has(to)) ? 'drop' : undefined);
+  const rule: Rule = ({ from, to }) => ((a.has(from) && b.has(to)) || (b.has(from) && a.has(to)) ? 'drop' : undefined);
+  CUTS.add(rule);
+  return rule;
 }
 
 /** Blocks everything from `from` to `to`. The other direction works. */

@@ -11,6 +11,8 @@ const CLIENT_PORT = 40_000;
 const PROXY_PORT = 40_001;
 /** A long message arrives in pieces of this length. */
 const PIECE_BYTES = 65_536;
+/** The first retransmission timeout of Linux, ms. It doubles with each attempt. */
+const RETRANSMIT_MS = 200;
 
 type Connected = (outcome: StreamConnection | Error) => void;
 
@@ -21,7 +23,7 @@ type Arrival = Uint8Array | Error | undefined;
  * Opens streams between nodes. A connection is established even while a process is paused, because its operating system
  * does the handshake. Each written chunk then travels through the network separately. A chunk that a network rule drops
  * is never retransmitted. That direction of the stream then stays silent, and only the deadlines of the two sides end
- * the stream.
+ * the stream. The exception is a topic link in a partition (see retransmitAfterCuts()).
  */
 export class StreamCourier {
   readonly #timeline: Timeline;
@@ -75,10 +77,19 @@ export class StreamCourier {
     });
   }
 
+  isCut(from: SimNode, to: SimNode): boolean {
+    return this.#network.isCut(from.name, to.name, this.#timeline.nowMs);
+  }
+
   /** The time that this many bytes take from one node to the other, ms; negative when they are lost. */
   delay(from: SimNode, to: SimNode, lengthBytes: number): number {
     return this.#network.route(from.name, to.name, 'stream', lengthBytes, this.#timeline.nowMs);
   }
+}
+
+/** Makes this side of a stream retransmit what a partition drops, as TCP does, for as long as it is open. */
+export function retransmitAfterCuts(connection: StreamConnection | undefined): void {
+  if (connection instanceof SimStream) connection.retransmits = true;
 }
 
 /** One side of a stream. */
@@ -86,6 +97,9 @@ class SimStream implements StreamConnection {
   readonly local: Address;
   readonly remote: Address;
   other!: SimStream;
+  retransmits = false;
+  /** The pieces that wait for their retransmission, and the callbacks of their writes. */
+  #unsent: (Arrival | (() => void))[] | undefined;
   readonly #courier: StreamCourier;
   readonly #timeline: Timeline;
   readonly #node: SimNode;
@@ -142,6 +156,7 @@ class SimStream implements StreamConnection {
     const length = this.#isBreaking ? bytes.length >> 1 : bytes.length;
     for (let at = 0; at < length; at += PIECE_BYTES) this.#send(bytes.subarray(at, Math.min(length, at + PIECE_BYTES)));
     if (this.#isBreaking) this.reset();
+    else if (sent && this.#unsent) this.#unsent.push(sent);
     else if (sent && !this.#isSilent) this.#at(this.other.#lastMs, () => this.#isDestroyed || sent());
   }
 
@@ -181,6 +196,11 @@ class SimStream implements StreamConnection {
       ? -1
       : this.#courier.delay(this.#node, other.#node, what instanceof Uint8Array ? what.length : 0);
     if (delayMs < 0) {
+      if (!this.#isSilent && this.retransmits && this.#courier.isCut(this.#node, other.#node)) {
+        this.#unsent = [];
+        this.#retransmitIn(RETRANSMIT_MS);
+      }
+      this.#unsent?.push(what);
       this.#isSilent = true;
       return;
     }
@@ -193,6 +213,17 @@ class SimStream implements StreamConnection {
       run: () => other.#arrive(),
       // If the node's process has ended, its operating system refuses the data.
       drop: () => other.#refuse(other.#arrivals.shift()),
+    });
+  }
+
+  #retransmitIn(ms: number): void {
+    this.#at(this.#timeline.nowMs + ms, () => {
+      if (this.#isEnded) return;
+      if (this.#courier.isCut(this.#node, this.other.#node)) return this.#retransmitIn(2 * ms);
+      const unsent = this.#unsent ?? [];
+      this.#unsent = undefined;
+      this.#isSilent = false;
+      for (const one of unsent) typeof one === 'function' ? one() : this.#send(one);
     });
   }
 

@@ -13,6 +13,8 @@ export interface NodeEnvironment {
   addressOf(name: string): Address | undefined;
   /** True while the program of this node is blocked, which a real node would announce as a stall. */
   isBlocked(name: string): boolean;
+  /** False while the node with this name runs without a Cluster. */
+  hasProgram(name: string): boolean;
   /** Tells the simulation that the program has received an answer, so that it lets the program's promises settle. */
   onInput(): void;
   /** Ends the node. */

@@ -21,6 +21,7 @@ import type { GossipEvent, MemberInfo } from '../../protocol/base/types.ts';
 import type { StreamConnection } from '../../transport/stream-connection.ts';
 import { STATUS } from '../../wire/constants.ts';
 import { systemNonces } from '../../wire/crypto.ts';
+import { retransmitAfterCuts } from '../network/streams.ts';
 import type { NodeEnvironment } from './node-environment.ts';
 import type { SimMaps } from './sim-maps.ts';
 import type { SimNode } from './sim-node.ts';
@@ -69,6 +70,8 @@ export class SimBridge implements Bridge {
   readonly #environment: NodeEnvironment;
   readonly #core: RuntimeCore;
   readonly #links: HandedLinks;
+  /** The streams of these links, by their ids. */
+  readonly #streams = new Map<number, StreamConnection>();
   /** The batches of events that are on their way to the program. */
   readonly #posted: (() => void)[] = [];
   #isOver = false;
@@ -102,6 +105,7 @@ export class SimBridge implements Bridge {
       backend: node.backend.name,
       packets: this.hello.packets,
       resolve: async (seeds) => resolveSeeds(seeds, node.address, environment.addressOf),
+      hasProgram: environment.hasProgram,
       transportStats: () => node.traffic,
       handOver: (link, connection) => this.#handOver(link, connection),
       stop: async () => this.#stop(),
@@ -139,6 +143,7 @@ export class SimBridge implements Bridge {
   }
 
   drivePeerLinks(commands: readonly LinkCommand[]): void {
+    for (const { kind, id } of commands) if (kind === 'outlast') retransmitAfterCuts(this.#streams.get(id));
     if (!this.#isOver) this.#links.run(commands);
   }
 
@@ -159,6 +164,7 @@ export class SimBridge implements Bridge {
   }
 
   #handOver(link: Handover, connection: StreamConnection): true {
+    this.#streams.set(link.opened.id, connection);
     let onData: (chunk: Uint8Array) => void;
     let onEnd: (error: Error | undefined) => void;
     connection.onData((chunk) => this.#toProgram(() => onData(chunk)));
@@ -171,7 +177,10 @@ export class SimBridge implements Bridge {
         onEnd = handler;
       },
       write: (bytes, sent) => connection.write(bytes, sent),
-      destroy: () => connection.destroy(),
+      destroy: () => {
+        this.#streams.delete(link.opened.id);
+        connection.destroy();
+      },
     };
     this.#toProgram(() => this.#links.adopt(link, stream));
     return true;
@@ -179,6 +188,10 @@ export class SimBridge implements Bridge {
 
   members(): readonly MemberInfo[] {
     return this.#members.read();
+  }
+
+  hasProgram(name: string): boolean {
+    return this.#environment.hasProgram(name);
   }
 
   member(name: string): MemberInfo | undefined {

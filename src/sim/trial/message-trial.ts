@@ -21,6 +21,9 @@ const FAULTS = [
   'zone',
 ] as const;
 type Fault = (typeof FAULTS)[number];
+/** The faults that lose no published message, if they last at most OUTAGE_MS. */
+const HARMLESS = ['deploy', 'keys', 'pause', 'partition'] as const;
+const OUTAGE_MS = 5000;
 const TOPICS = ['room.1', 'room.2', 'news'];
 const EPISODES = 3;
 const STEP_MS = 250;
@@ -58,6 +61,7 @@ class MessageTrial {
   readonly #programs = new Map<string, MessageProgram>();
   readonly #names: string[];
   readonly #hasZones: boolean;
+  #isSteady = false;
 
   constructor(simulation: Simulation, seed: number) {
     this.#simulation = simulation;
@@ -78,6 +82,7 @@ class MessageTrial {
     }
     simulation.until(() => simulation.isConverged(), SETTLE_MS);
     for (const name of this.#names) this.#start(name);
+    await this.#checkHarmless();
     await this.#work(1000);
     for (let i = 0; i < EPISODES; i++) {
       // A zone counts as lost only after several seconds, which few random episodes reach.
@@ -96,6 +101,25 @@ class MessageTrial {
     await checkIdleAsync(simulation, { messages: 1 + relayMessages(this.#hasZones ? 2 : 0) });
   }
 
+  /** Before the first broadcast, a deploy or a short outage causes no gap at a subscription that has lost nothing. */
+  async #checkHarmless(): Promise<void> {
+    await this.#work(1000);
+    const [fault, victim] = [this.#pick(HARMLESS), this.#pick(this.#names)];
+    const ms = 200 + this.#random.below(OUTAGE_MS - 200);
+    this.episodes.push(`at ${Math.round(this.#simulation.nowMs)} ms: harmless ${fault} of ${victim} for ${ms} ms`);
+    // A subscription that begins in an outage cannot know what it misses.
+    this.#isSteady = fault === 'pause' || fault === 'partition';
+    const gapsBefore = this.#ledger.gaps;
+    await this.#disturb(fault, victim, ms);
+    await this.#settle();
+    await this.#simulation.runAsync(2 * OUTAGE_MS);
+    const { needlessGap, gaps } = this.#ledger;
+    if (needlessGap) throw new Error(`needless gap: ${needlessGap}`);
+    if (this.#isSteady && gaps > gapsBefore) throw new Error(`outage: messages were lost in ${ms} ms`);
+    this.#isSteady = false;
+    this.#ledger.isInDoubt = true;
+  }
+
   #pick<T>(values: readonly T[]): T {
     return values[this.#random.below(values.length)] as T;
   }
@@ -110,7 +134,7 @@ class MessageTrial {
   }
 
   /** Runs the programs for this long. Only messages are sent if `isSteady`. */
-  async #work(ms: number, isSteady = false): Promise<void> {
+  async #work(ms: number, isSteady = this.#isSteady): Promise<void> {
     for (let leftMs = ms; leftMs > 0; leftMs -= STEP_MS) {
       const all = [...this.#programs.values()];
       const [program, topic] = [this.#pick(all), this.#pick(TOPICS)];
@@ -124,7 +148,8 @@ class MessageTrial {
       if (program.mayAct) {
         for (let i = 0; i < count; i++) program.publish(this.#pick(TOPICS), bytes);
         const ack = this.#random.below(2) === 0;
-        if (this.#random.below(2) === 0) for (let i = 0; i < count; i++) program.broadcast(topic, bytes, ack);
+        if (this.#ledger.isInDoubt && this.#random.below(2) === 0)
+          for (let i = 0; i < count; i++) program.broadcast(topic, bytes, ack);
         program.send(this.#pick(all), bytes);
         if (!isSteady && this.#random.below(4) === 0) program.toggle(this.#pick([...TOPICS, 'room.']));
       }

@@ -9,8 +9,9 @@ import { SHARD_COUNT_MAX, SINGLETON } from '../../../shards/hosts.ts';
 import { Interceptors } from '../../../shards/interceptors.ts';
 import { type AnswerScope, Nesting } from '../../../shards/nesting.ts';
 import type { HostMap } from '../../../shards/port.ts';
+import type { ShardHost } from '../../../shards/shard-host.ts';
 import { TAKEOVER_MS_DEFAULT } from '../../../shards/takeover.ts';
-import type { CallInterceptor, Drained, ShardStats, ShardsStatus } from '../../../shards/types.ts';
+import type { CallInterceptor, ShardStats, ShardsStatus } from '../../../shards/types.ts';
 import type { Clock } from '../../../util/clock.ts';
 import { invalidArgument } from '../../../util/error-helpers.ts';
 import { HearsayError, type WarningCode } from '../../../util/errors.ts';
@@ -123,10 +124,19 @@ export class ClusterShards {
   }
 
   /** Drains everything that this member hosts. Returns undefined when it hosts nothing. */
-  drain(): Promise<Drained[]> | undefined {
+  drain(): Promise<unknown> | undefined {
+    return this.#onHosts((host) => host.drain(undefined));
+  }
+
+  /** Like drain(), but the shards that no other host can take keep serving until drain(). */
+  handOver(): Promise<unknown> | undefined {
+    return this.#onHosts((host) => host.handOver());
+  }
+
+  #onHosts(drain: (host: ShardHost) => Promise<unknown>): Promise<unknown> | undefined {
     if (this.#cluster.isStopped) return undefined;
     this.#lostBeforeDrain ??= this.#statesLost;
-    const drains = this.#openGroups.flatMap(({ host }) => host?.drain(undefined) ?? []);
+    const drains = this.#openGroups.flatMap(({ host }) => (host ? drain(host) : []));
     return drains.length > 0 ? this.#clock.during(Promise.all(drains)) : undefined;
   }
 

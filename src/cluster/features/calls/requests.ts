@@ -82,7 +82,7 @@ export class Requests {
   /** Answers an operator's request, given as parsed JSON. Resolves with undefined for an unknown request. */
   operator: ((request: unknown) => Promise<unknown>) | undefined;
   /** Receives a notice of publish(). */
-  onRouting: ((from: string, notice: number | undefined) => void) | undefined;
+  onRouting: ((from: string, notice: Uint8Array) => boolean) | undefined;
   /** Number of requests that the handler has not answered yet. */
   #open = 0;
 
@@ -185,8 +185,8 @@ export class Requests {
 
   #reply(from: string, requestKind: number, asked: Uint8Array): Reply | Promise<Reply> {
     if (requestKind === REQUEST_KIND.routing) {
-      this.onRouting?.(from, asked[0]);
-      return { outcome: OUTCOME.answer, data: new Uint8Array(0) };
+      const isTaken = this.onRouting?.(from, asked) === true;
+      return { outcome: OUTCOME.answer, data: Uint8Array.of(Number(isTaken)) };
     }
     if (requestKind === REQUEST_KIND.keys) return this.#saveKeys();
     return requestKind === REQUEST_KIND.operator ? this.#answerOperator(asked) : this.#explain(requestKind, asked);

@@ -1,113 +1,163 @@
+// The end of a process, in order (docs/shutdown.md):
+//
+//   shutDown()   1. announce   2. stop taking work   3. finish what runs
+//   leave()      4. hand over  5. flush              6. leave
+//   exit()       7. exit
+//
+// Each step has its own deadline, and warns of what it cuts off. Nothing is closed before the work that may need it.
+import { inspect } from 'node:util';
+import { callLayer, type LayerCaller } from '../../../layers/call.ts';
 import type { Registration } from '../../../registry/registration.ts';
+import { listNames } from '../../../topics/flushes.ts';
 import type { Clock } from '../../../util/clock.ts';
-import { HearsayError } from '../../../util/errors.ts';
-import { AS_IS, BOOLEAN, MS, type Resolved } from '../../../util/options.ts';
-import type { LeaveOptions } from '../../bridge/abort.ts';
-import { booleanArgument, msArgument, optionsArgument } from '../../input/arguments.ts';
-import { hasMethods } from '../../input/checks.ts';
-import { invalidValue } from '../../input/describe.ts';
+import { delay, within } from '../../../util/deadline.ts';
+import { HearsayError, type WarningCode } from '../../../util/errors.ts';
+import { systemClock } from '../../bridge/system-clock.ts';
+import { encodeFarewell } from '../../leaf/request.ts';
+import type { ClusterShards } from '../calls/cluster-shards.ts';
+import type { MemberCalls } from '../calls/member-calls.ts';
+import type { ClusterMaps } from '../maps/maps.ts';
+import type { PubSub } from '../topics/pubsub.ts';
+import type { SendQueue } from '../topics/send-queue.ts';
+import { closeEntry, connectionsOf } from './closables.ts';
+import type { Closable, ShutdownPlan } from './shutdown-options.ts';
 
-/** Default time for `close`, ms. Keep-alive connections can delay a server's close() by 5 s. */
-const CLOSE_TIMEOUT_MS = 10_000;
+/** The time for a server to close after its connections were cut, and for leaves to confirm their last answers, ms. */
+const PARTING_MS = 500;
+/** The time for the readers of stdout and stderr, ms. */
+const OUTPUT_MS = 5000;
+/** Longest delay of setTimeout. */
+const TIMER_MS_MAX = 2 ** 31 - 1;
 
-/**
- * Something to close: a function, which is awaited, or a server. A server's close() either calls back or returns a
- * promise, as those of node:http, Fastify and Socket.IO do.
- */
-export type Closable = (() => unknown) | { close(done: (error?: Error) => void): unknown };
-
-/** Options of `cluster.shutdown()`. */
-export interface ShutdownOptions extends Pick<LeaveOptions, 'rejectOnLoss'> {
-  /** The servers or functions to close after the node has drained. They are closed in the given order. */
-  readonly close?: Closable | readonly Closable[] | undefined;
-  /**
-   * The time limit for closing everything in `close`, ms; 0 = no limit. Default 10000. The node leaves the cluster even
-   * if the limit is exceeded.
-   */
-  readonly timeoutMs?: number | undefined;
+/** The parts of a node that take part in its end. */
+export interface EndingNode extends LayerCaller {
+  readonly clock: Clock;
+  readonly shards: ClusterShards;
+  readonly pubSub: PubSub;
+  readonly calls: MemberCalls;
+  readonly sendQueue: SendQueue;
+  instances(): readonly Registration[];
+  maps(): ClusterMaps | undefined;
+  isStopped(): boolean;
+  announceLeave(timeoutMs: number): Promise<unknown>;
+  /** Runs leave() below, unless it runs already. */
+  leave(options: { readonly rejectOnLoss: boolean }): Promise<void>;
+  stop(): Promise<void>;
+  warn(code: WarningCode, fields: object, message: string): void;
 }
 
-/** What a shutdown needs from its node. */
-export interface ShutdownPort {
-  readonly instances: readonly Registration[];
-  drainShards(): Promise<unknown>;
-  leave(options: LeaveOptions): Promise<void>;
-}
-
-interface ShutdownPlan {
-  readonly closables: readonly Closable[];
-  readonly timeoutMs: number;
-  readonly rejectOnLoss: boolean;
-}
-
-/** Validates the options of shutdown() and fills in the defaults. Throws ERR_ARGUMENT_INVALID. */
-export function shutdownArguments(options: ShutdownOptions): ShutdownPlan {
-  const {
-    close = [],
-    timeoutMs,
-    rejectOnLoss,
-  } = optionsArgument(options, { close: AS_IS, timeoutMs: MS, rejectOnLoss: BOOLEAN });
-  const closables: unknown[] = [close].flat();
-  for (const one of closables) {
-    if (typeof one !== 'function' && !hasMethods(one, ['close']))
-      throw new HearsayError('ERR_ARGUMENT_INVALID', invalidValue('close', one, 'a function or a server with close()'));
-  }
-  return {
-    closables: closables as Closable[],
-    timeoutMs: msArgument('timeoutMs', timeoutMs, CLOSE_TIMEOUT_MS),
-    rejectOnLoss: booleanArgument('rejectOnLoss', rejectOnLoss, false),
-  };
-}
-
-/** Validates the options of leave() and fills in the defaults. Throws ERR_ARGUMENT_INVALID. */
-export function leaveArguments(options: LeaveOptions, defaultTimeoutMs: number): Resolved<LeaveOptions> {
-  const given = optionsArgument(options, { timeoutMs: MS, lingerMs: MS, rejectOnLoss: BOOLEAN });
-  return {
-    timeoutMs: msArgument('timeoutMs', given.timeoutMs, defaultTimeoutMs),
-    lingerMs: msArgument('lingerMs', given.lingerMs, 0),
-    rejectOnLoss: booleanArgument('rejectOnLoss', given.rejectOnLoss, false),
-  };
-}
-
-/** Drains, closes and leaves. A step that fails does not stop the later ones; its error is thrown last. */
-export async function shutDown(plan: ShutdownPlan, clock: Clock, port: ShutdownPort): Promise<void> {
+/** A step that fails does not stop the later ones; its error is thrown last. */
+export async function shutDown(node: EndingNode, plan: ShutdownPlan): Promise<void> {
+  const { closables, delayMs, timeoutMs, rejectOnLoss } = plan;
   const errors: unknown[] = [];
   const note = (error: unknown): void => void errors.push(error);
-  // Drain only this program's own service instances, which have the key `name:port`. The other instances belong to
-  // attached leaves: this member only announces them, and their processes keep running.
-  const own = port.instances.filter(({ key, name, port }) => key === `${name}:${port}`);
-  await Promise.all([port.drainShards(), ...own.map((instance) => instance.drain())].map((step) => step.catch(note)));
-  await closeAll(clock, plan, note);
-  await port.leave({ rejectOnLoss: plan.rejectOnLoss }).catch(note);
+  const lastServer = closables.map(connectionsOf).findLastIndex(Boolean);
+
+  // 1. Announce, and keep serving until the callers know. Instances with another key belong to attached leaves, whose
+  // processes keep running. Shards move meanwhile, since running requests reach them on any host.
+  const own = node.instances().filter(({ key, name, port }) => key === `${name}:${port}`);
+  const moved = lastServer < 0 ? node.shards.drain() : node.shards.handOver();
+  const waits = [
+    moved,
+    ...own.map((instance) => instance.drain()),
+    delayMs > 0 ? delay(node.clock, delayMs) : undefined,
+  ];
+  await Promise.all(waits.map((wait) => wait?.catch(note)));
+
+  // 2. and 3. Each server stops listening, and finishes its requests.
+  let isLate = false;
+  for (const [i, closable] of closables.entries()) {
+    if (!(await close(node, closable, `close[${i}]`, timeoutMs, note)) && !isLate) {
+      isLate = true;
+      note(new HearsayError('ERR_TIMEOUT', `shutdown: close[${i}] has not finished within ${timeoutMs} ms`));
+    }
+    // Shards that nobody has taken end after the requests that call them, and before the pool of their store.
+    if (i === lastServer) await node.shards.drain()?.catch(note);
+  }
+
+  await node.leave({ rejectOnLoss }).catch(note);
   if (errors.length > 1) throw new AggregateError(errors, `shutdown: ${errors.map(String).join('; ')}`);
   if (errors.length > 0) throw errors[0];
 }
 
-async function closeAll(clock: Clock, { closables, timeoutMs }: ShutdownPlan, note: (error: unknown) => void) {
-  let cancel: (() => void) | undefined;
-  const timeout = new Promise<'late'>((resolve) => {
-    if (timeoutMs > 0) cancel = clock.after(timeoutMs, () => resolve('late'));
-  });
-  let isLate = false;
-  for (const [i, closable] of closables.entries()) {
-    // Even after the timeout, closing is still started for the remaining entries.
-    const closed = close(closable).catch(note);
-    if (isLate || (await clock.during(Promise.race([closed, timeout]))) !== 'late') continue;
-    isLate = true;
-    note(new HearsayError('ERR_TIMEOUT', `shutdown: close[${i}] has not finished within ${timeoutMs} ms`));
+/** Stops the node in any case. A `timeoutMs` of 0 means no limit. */
+export async function leave(node: EndingNode, timeoutMs: number, lingerMs: number): Promise<void> {
+  const { clock, pubSub } = node;
+  try {
+    // 2. and 3. for subscriptions, which running requests may have needed until now.
+    if (pubSub.subscriptions.isUsed && !(await within(clock, timeoutMs / 2, pubSub.unsubscribe())))
+      node.warn('HEARSAY_SHUTDOWN', { timeoutMs }, 'this node leaves before the listeners of its topics have finished');
+
+    // 4. Hand over the shards, whose callbacks may write to maps, and then the maps.
+    const drained = node.shards.drain();
+    if (drained) await drained;
+    if (node.isStopped()) return;
+    const flushAndLeave = async (leftMs: number): Promise<void> => {
+      const beganMs = clock.now();
+      // 5. Flush.
+      await flush(node, timeoutMs || TIMER_MS_MAX);
+      // 6. Leave.
+      if (!node.isStopped())
+        await node.announceLeave(Math.ceil(Math.max(leftMs / 2, leftMs - (clock.now() - beganMs))));
+    };
+    await (node.maps()?.beforeLeaving(timeoutMs, flushAndLeave) ?? flushAndLeave(timeoutMs));
+    if (lingerMs > 0 && !node.isStopped()) await delay(clock, lingerMs);
+    await node.calls.goodbye(timeoutMs);
+    await dismissLeaves(node);
+  } finally {
+    await node.stop();
   }
-  cancel?.();
 }
 
-async function close(closable: Closable): Promise<void> {
-  if (typeof closable === 'function') await closable();
-  else {
-    await new Promise<void>((resolve, reject) => {
-      // Accept a server that is already closed: Socket.IO closes its HTTP server too, and a program may list both.
-      const done = (error?: NodeJS.ErrnoException): void =>
-        error && error.code !== 'ERR_SERVER_NOT_RUNNING' ? reject(error) : resolve();
-      const result = closable.close(done);
-      if (result instanceof Promise) result.then(() => resolve(), reject);
-    });
-  }
+/** 7. Calls `end`, which ends the process, when the output has been written. */
+export async function exit(end: () => void): Promise<void> {
+  // Node prints a warning, such as that of lost state, only in the next tick.
+  await new Promise(setImmediate);
+  const written = [process.stdout, process.stderr]
+    .filter((stream) => stream.writable && stream.writableLength > 0)
+    .map((stream) => new Promise((resolve) => stream.on('error', resolve).write('', resolve)));
+  if (!(await within(systemClock(false), OUTPUT_MS, Promise.all(written))))
+    process.stderr.write('hearsay: the process exits before all its output has been read\n');
+  end();
+}
+
+/** Resolves with false when the entry has not finished in time. */
+async function close(
+  node: EndingNode,
+  closable: Closable,
+  entry: string,
+  timeoutMs: number,
+  note: (error: unknown) => void,
+): Promise<boolean> {
+  const closed = closeEntry(closable, timeoutMs).catch((error: unknown) => {
+    node.warn('HEARSAY_SHUTDOWN', { entry }, `${entry} has failed: ${inspect(error)}`);
+    note(error);
+  });
+  if (await within(node.clock, timeoutMs, closed)) return true;
+  const cut = connectionsOf(closable)?.cut();
+  node.warn('HEARSAY_SHUTDOWN', { entry }, `${entry} is given up after ${timeoutMs} ms${cut ? `, with ${cut}` : ''}`);
+  if (cut !== undefined) await within(node.clock, PARTING_MS, closed);
+  return false;
+}
+
+async function flush({ clock, pubSub, calls, sendQueue, warn }: EndingNode, timeoutMs: number): Promise<void> {
+  const endMs = clock.now() + timeoutMs / 2;
+  const leftMs = (): number => Math.max(1, Math.floor(endMs - clock.now()));
+  const published = pubSub.close(timeoutMs);
+  // A message that its link hands back goes into the send queue, so that comes last.
+  await calls.flushed(leftMs());
+  const isSent = sendQueue.isIdle || (await sendQueue.sent(leftMs()));
+  const members = await published;
+  if (isSent && members.length === 0) return;
+  const to = members.length > 0 ? ` to ${listNames(members)}` : '';
+  const message = `this node leaves before all its messages are sent${to}; give leave() a longer \`timeoutMs\``;
+  warn('HEARSAY_MESSAGES_UNSENT', { timeoutMs, members }, message);
+}
+
+async function dismissLeaves(node: EndingNode): Promise<void> {
+  if (node.pubSub.isStopped) return;
+  node.pubSub.stop();
+  // The call fails when the node takes no leaves.
+  const dismissed = callLayer(node, 'leaves', 'dismiss', encodeFarewell(node.pubSub.losses)).catch(() => undefined);
+  await within(node.clock, PARTING_MS, dismissed);
 }

@@ -3,9 +3,14 @@ import nodeModule from 'node:module';
 import { isMainThread } from 'node:worker_threads';
 import { invalidArgument } from '../../../util/error-helpers.ts';
 import { errorMessage } from '../../../util/error-message.ts';
+import { exit } from './shutdown.ts';
 
 /** The exit codes with which a shell reports a process that these signals have killed. */
 const EXIT_CODES = { SIGINT: 130, SIGTERM: 143 } as const;
+/** A wrapper such as npm forwards a signal that its whole process group has got. That copy comes within this time, ms. */
+const COPY_MS = 250;
+/** nodemon restarts a process with this signal, and expects the process to die of it. */
+const RESTART = 'SIGUSR2';
 type Signal = keyof typeof EXIT_CODES;
 type Shutdown = () => Promise<void>;
 
@@ -25,6 +30,9 @@ class ProcessExit {
   readonly #shutdowns = new Map<object, Shutdown>();
   readonly #worker = clusterWorker();
   #wasSignalled = false;
+  /** The first signal, while copies of it may arrive. */
+  #copied: Signal | undefined;
+  #isRestarting = false;
   #isEnding = false;
   #running = 0;
 
@@ -40,13 +48,31 @@ class ProcessExit {
 
   #listen(how: 'on' | 'off'): void {
     for (const signal of Object.keys(EXIT_CODES)) process[how](signal, this.#onSignal);
+    process[how === 'on' ? 'prependListener' : 'off'](RESTART, this.#onRestart);
     this.#worker?.[how]('disconnect', this.#onDisconnect);
   }
 
   readonly #onSignal = (signal: Signal): void => {
+    if (signal === this.#copied) return;
     if (this.#wasSignalled) process.exit(EXIT_CODES[signal]);
     this.#wasSignalled = true;
+    this.#copied = signal;
+    // After a block of the event loop, Node runs timers before it reads the signals that have waited.
+    setTimeout(setImmediate, COPY_MS, () => {
+      this.#copied = undefined;
+    });
     this.#end();
+  };
+
+  readonly #onRestart = (): void => {
+    if (process.listenerCount(RESTART) === 1) {
+      this.#isRestarting = true;
+      this.#end();
+      return;
+    }
+    // The program has its own use for this signal. Step aside, since some listeners act only when they are alone.
+    process.off(RESTART, this.#onRestart);
+    process.nextTick(() => this.#shutdowns.size > 0 && process.prependListener(RESTART, this.#onRestart));
   };
 
   readonly #onDisconnect = (): void => {
@@ -70,8 +96,12 @@ class ProcessExit {
       // A server with an event stream never closes in time, and that does not make a deploy a failure.
       if ((error as { code?: unknown } | undefined)?.code !== 'ERR_TIMEOUT') process.exitCode = 1;
     });
-    // Node prints a warning, such as that of lost state, only in the next tick.
-    if (--this.#running === 0) setImmediate(() => process.exit());
+    if (--this.#running === 0) await exit(() => this.#exit());
+  }
+
+  #exit(): void {
+    if (this.#isRestarting) process.off(RESTART, this.#onRestart).kill(process.pid, RESTART);
+    process.exit();
   }
 }
 

@@ -3,6 +3,7 @@ import type { TopicsPort } from '../../../topics/port.ts';
 import type { Subscriber } from '../../../topics/subscriber.ts';
 import { type InterestChange, TopicIndex } from '../../../topics/topic-index.ts';
 import { HearsayError } from '../../../util/errors.ts';
+import { stopped } from '../../bridge/abort.ts';
 import { encodeMixed, LEAF_TOPICS_MAX, type Polled, piecesOf, type TopicRequest } from '../../leaf/request.ts';
 import type { Subscriptions, TopicGap, TopicMessage } from './topics.ts';
 
@@ -18,6 +19,9 @@ const POLL_MS = 30_000;
 interface FeedHost extends Pick<TopicsPort, 'name' | 'clock' | 'warn'> {
   readonly subscriptions: Subscriptions;
   readonly subscriber: Subscriber;
+  readonly serial: number;
+  readonly closed: Promise<unknown> | undefined;
+  lostSince(serial: number, signal: AbortSignal): Promise<readonly string[]>;
   publish(topic: string, data: Uint8Array, options: undefined, leaf: string): Promise<void>;
 }
 
@@ -49,22 +53,48 @@ export class LeafFeeds {
 
   async answer(asker: Asker, request: TopicRequest, bytes: Uint8Array): Promise<Uint8Array> {
     if (request.do === 'poll') return this.#poll(this.#find(asker, request.feed));
-    if (request.do === 'publish') {
-      const data = piecesOf(
-        bytes,
-        request.messages.map(([, length]) => length),
-      );
-      await Promise.all(
-        request.messages.map(([topic], i) => this.#host.publish(topic, data[i] as Uint8Array, undefined, asker.name)),
-      );
-    } else {
-      if (request.feed > (this.#bySession.get(asker.session)?.id ?? 0)) this.#open(asker, request.feed);
-      const feed = this.#find(asker, request.feed);
-      for (const change of request.changes) this.#change(feed, change);
-      if (feed.topics.size === 0) this.#close(asker.session);
-      await this.#host.subscriber.subscribed();
-    }
+    if (request.do === 'publish') return encodeMixed(await this.#publish(asker, request.messages, bytes));
+    if (request.do === 'flush') return encodeMixed(await this.#flush(request.since));
+    if (request.feed > (this.#bySession.get(asker.session)?.id ?? 0)) this.#open(asker, request.feed);
+    const feed = this.#find(asker, request.feed);
+    for (const change of request.changes) this.#change(feed, change);
+    if (feed.topics.size === 0) this.#close(asker.session);
+    await this.#host.subscriber.subscribed();
     return encodeMixed(true);
+  }
+
+  async #publish(
+    { name }: Asker,
+    messages: readonly (readonly [string, number])[],
+    bytes: Uint8Array,
+  ): Promise<number> {
+    const host = this.#host;
+    if (host.closed) {
+      // The leaf repeats a refused request at another member, where it must not overtake what we still send.
+      await host.closed;
+      throw stopped();
+    }
+    const data = piecesOf(
+      bytes,
+      messages.map(([, length]) => length),
+    );
+    let since = Number.POSITIVE_INFINITY;
+    const sent = messages.map(([topic], i) => {
+      const one = host.publish(topic, data[i] as Uint8Array, undefined, name);
+      since = Math.min(since, host.serial - 1);
+      return one;
+    });
+    await Promise.all(sent);
+    return since;
+  }
+
+  /** A request cannot stay open for ever, so a member that has not confirmed after POLL_MS counts as lacking. */
+  #flush(since: number): Promise<readonly string[] | undefined> {
+    const deadline = new AbortController();
+    return this.#host
+      .lostSince(since, deadline.signal)
+      .catch((error: HearsayError) => error.members)
+      .finally(this.#host.clock.after(POLL_MS, () => deadline.abort()));
   }
 
   /** Queues a copy of a published message for the leaves that subscribe to it. A leaf delivers its own itself. */

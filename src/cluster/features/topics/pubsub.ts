@@ -3,30 +3,35 @@ import type { RawLinks } from '../../../calls/raw-links.ts';
 import { MESSAGE_BYTES_MAX } from '../../../layers/broadcast/part.ts';
 import { callLayer } from '../../../layers/call.ts';
 import { REQUEST_KIND } from '../../../layers/messages/requests.ts';
-import type { GossipEvent, MemberInfo } from '../../../protocol/base/types.ts';
-import type { TopicsPort } from '../../../topics/port.ts';
+import type { MemberInfo } from '../../../protocol/base/types.ts';
+import { flushAborted, messagesLost } from '../../../topics/flushes.ts';
+import { GapNotices } from '../../../topics/notices.ts';
+import { Outages } from '../../../topics/outages.ts';
+import type { GapScope, TopicsPort } from '../../../topics/port.ts';
 import { Publisher } from '../../../topics/publisher.ts';
 import { SUBSCRIBED_MS, Subscriber } from '../../../topics/subscriber.ts';
-import { endOfMessage, leafOf, NOTICE, type Notice, startOfTopic, textAt } from '../../../topics/wire.ts';
+import { endOfMessage, leafOf, NOTICE, parseLosses, startOfTopic, textAt } from '../../../topics/wire.ts';
 import type { Clock } from '../../../util/clock.ts';
+import { within } from '../../../util/deadline.ts';
 import { HearsayError, type WarningCode } from '../../../util/errors.ts';
 import { HASH_START, hash32 } from '../../../util/hash.ts';
 import { Prng } from '../../../util/prng.ts';
 import { STATUS } from '../../../wire/constants.ts';
 import { stopped } from '../../bridge/abort.ts';
 import { type Bridge, layerCallerOf } from '../../bridge/bridge.ts';
-import { gapEvent } from '../../bridge/event-rules.ts';
 import { dataArgument, topicArgument } from '../../input/arguments.ts';
 import type { MemberCalls } from '../calls/member-calls.ts';
 import type { MapWarning } from '../maps/map-warnings.ts';
 import { LeafFeeds } from './leaf-feeds.ts';
 import { TopicCounters } from './topic-counters.ts';
-import { type PublishOptions, Subscriptions, selfOption } from './topics.ts';
+import { type PublishOptions, type Subscription, Subscriptions, selfOption } from './topics.ts';
 
 /** The minimum time between two warnings with the same code, ms. */
 const WARNING_PAUSE_MS = 10_000;
 /** Messages that follow each other within this time belong to a burst, ms. */
 const BURST_MS = 0.02;
+/** How long a member that leaves waits for its publishers to end their links, ms. */
+const UNSUBSCRIBE_MS = 1000;
 
 /** A chunk of published messages. It is queued once for each message, and `at` moves on with each delivery. */
 export interface Published {
@@ -36,6 +41,13 @@ export interface Published {
   at: number;
 }
 
+/** A gap, which waits among the published messages. */
+export interface Missed {
+  readonly type: 'missed';
+  readonly reason: 'loss' | 'overflow';
+  readonly concerned: Set<Subscription>;
+}
+
 export interface PubSubParts {
   readonly bridge: Bridge;
   readonly clock: Clock;
@@ -43,11 +55,13 @@ export interface PubSubParts {
   readonly hasExtensions: boolean;
   readonly queueBytes: number | undefined;
   readonly warn: MapWarning;
-  queue(events: readonly (GossipEvent | Published)[], taken: () => void, later?: (run: () => void) => void): void;
+  queue(events: readonly (Missed | Published)[], taken: () => void, later?: (run: () => void) => void): void;
+  /** Resolves when the listeners have got all messages that wait now. */
+  delivered(): Promise<unknown>;
   sendReliable(member: string, frame: Uint8Array): Promise<unknown>;
 }
 
-/** Implements subscribe(), subscribed() and publish() of a Cluster. */
+/** Implements subscribe(), subscribed(), publish() and flush() of a Cluster. */
 export class PubSub implements TopicsPort {
   readonly name: string;
   readonly clock: Clock;
@@ -56,23 +70,32 @@ export class PubSub implements TopicsPort {
   readonly counters = new TopicCounters(() => this.#taskMs ?? this.#readClock());
   readonly #parts: PubSubParts;
   readonly #prng: Prng;
+  readonly #outages: Outages;
+  readonly #notices = new GapNotices(this);
   readonly #warnedMs = new Map<WarningCode, number>();
   #publisher: Publisher | undefined;
   #feeds: LeafFeeds | undefined;
-  /** The gap at the end of the queue, which makes another one needless. */
-  #lastGap: GossipEvent | undefined;
+  /** The gap at the end of the queue, to which the next one is added. */
+  #lastGap: Missed | undefined;
+  /** The last batch about which a flush() has reported. */
+  #flushedSerial = 0;
   /** The time of the running task. It spares a burst one reading of the clock per message. */
   #taskMs: number | undefined;
   #readMs = Number.NEGATIVE_INFINITY;
-  #isClosed = false;
+  /** A member that leaves ends its subscriptions first, so that their listeners can still publish. */
+  #stage: 'open' | 'unsubscribed' | 'stopped' = 'open';
+  /** Set when publishing closes. Resolves with the members that may lack messages. */
+  closed: Promise<readonly string[]> | undefined;
 
   constructor(parts: PubSubParts) {
     this.#parts = parts;
     this.name = parts.bridge.hello.name;
     this.clock = parts.clock;
     this.#prng = new Prng(hash32(HASH_START, this.name));
+    this.#outages = new Outages(this.clock, (member) => this.#onGone(member, false));
     this.subscriptions = new Subscriptions(
       {
+        now: () => this.clock.now(),
         // The call fails only when the node has stopped.
         watchGaps: () => void parts.bridge.call('watchGaps').catch(() => undefined),
         changed: (change) => this.subscriber.onChange(change),
@@ -91,10 +114,10 @@ export class PubSub implements TopicsPort {
         'ERR_MESSAGE_TOO_LARGE',
         `publish: expected at most ${MESSAGE_BYTES_MAX} bytes, got ${data.length}`,
       );
-    if (this.#isClosed) throw stopped();
+    if (this.closed) return this.#refuse();
     if (!this.#parts.hasExtensions)
       throw new HearsayError('ERR_TOPIC_UNSUPPORTED', 'topic: this node has `extensions` off');
-    this.#publisher ??= new Publisher(this, this.#parts.queueBytes);
+    this.#publisher ??= this.#openPublisher();
     const sent = this.#publisher.publish(
       topic,
       data,
@@ -104,6 +127,60 @@ export class PubSub implements TopicsPort {
     this.#feeds?.offer(leaf ?? this.name, topic, data);
     this.counters.sent(topic);
     return sent;
+  }
+
+  #openPublisher(): Publisher {
+    const publisher = new Publisher(this, this.#notices, this.#parts.queueBytes);
+    const { bridge, delivered } = this.#parts;
+    // The table is ahead of the events, which tell the members that have just fallen silent from those long dead.
+    const dead = bridge
+      .members()
+      .filter((one) => one.status === STATUS.dead && !one.crashed && this.#hasTopics(one))
+      .map(({ name }) => name);
+    for (const member of [...this.members(), ...dead, ...this.#outages.members]) publisher.onJoin(member);
+    if (dead.length > 0)
+      bridge.barrier(async () => {
+        await delivered();
+        const living = new Set(this.members());
+        for (const name of dead) if (!living.has(name) && !this.isAway(name)) publisher.onGone(name, true);
+      });
+    return publisher;
+  }
+
+  /** Broadcasts and direct messages arrive until the node stops. A listener that answers one must not crash it. */
+  #refuse(): Promise<void> {
+    const refusal = Promise.reject(stopped());
+    if (this.subscriptions.calls.isCalling) refusal.catch(this.#warnOfRefusal);
+    return refusal;
+  }
+
+  readonly #warnOfRefusal = (): void =>
+    this.warn(
+      'HEARSAY_SHUTDOWN',
+      this.name,
+      'the call of a listener was refused, because this node has stopped sending',
+    );
+
+  async flush(signal: AbortSignal | undefined): Promise<void> {
+    if (signal?.aborted && !this.#publisher) throw flushAborted(signal, []);
+    const { serial } = this;
+    const lost = await this.lostSince(this.#flushedSerial, signal);
+    this.#flushedSerial = Math.max(this.#flushedSerial, serial);
+    if (lost.length > 0) throw messagesLost(lost);
+  }
+
+  /** The batch of the last published message. */
+  get serial(): number {
+    return this.#publisher?.serial ?? 0;
+  }
+
+  async lostSince(serial: number, signal?: AbortSignal): Promise<readonly string[]> {
+    return this.#publisher?.flush(serial, signal) ?? [];
+  }
+
+  /** The members that may have missed messages, each with the last such batch. */
+  get losses(): [member: string, serial: number][] {
+    return [...(this.#publisher?.flushes.losses ?? [])];
   }
 
   #readClock(): number {
@@ -132,6 +209,11 @@ export class PubSub implements TopicsPort {
     this.subscriptions.deliver(origin, 'stream', chunk, start, published.at);
   }
 
+  deliverGap(gap: Missed): void {
+    if (this.#lastGap === gap) this.#lastGap = undefined;
+    this.subscriptions.deliverGap(gap.reason, gap.concerned);
+  }
+
   get feeds(): LeafFeeds {
     const { bridge } = this.#parts;
     this.#feeds ??= new LeafFeeds(this, (session) =>
@@ -140,40 +222,75 @@ export class PubSub implements TopicsPort {
     return this.#feeds;
   }
 
-  onNotice(from: string, notice: number | undefined): void {
-    if (notice === NOTICE.subscribed) this.#publisher?.onSubscribed(from);
-    else if (notice === NOTICE.gap && this.subscriptions.index.size > 0) {
+  /** Returns true when it has taken over a notice for another member. */
+  onNotice(from: string, notice: Uint8Array): boolean {
+    if (notice[0] === NOTICE.subscribed) this.#publisher?.onSubscribed(from);
+    else if (notice[0] === NOTICE.gap && this.gap('loss', { losses: parseLosses(notice.subarray(1), 0) }))
       this.warn(
         'HEARSAY_MESSAGES_UNSENT',
         from,
-        `the messages that ${JSON.stringify(from)} publishes do not reach this node`,
+        `${JSON.stringify(from)} reports that published messages do not reach this node`,
       );
-      this.gap('loss');
-    }
+    return notice[0] === NOTICE.relay && this.#stage === 'open' && this.#notices.relay(notice);
   }
 
-  onMemberChange({ name, status, extended }: MemberInfo): void {
-    if (name === this.name) return;
-    if (status > STATUS.suspect) {
-      this.#publisher?.onGone(name);
-      this.subscriber.onGone(name, status === STATUS.left);
-    } else if (extended && !this.#isClosed) {
-      this.#publisher?.onJoin(name);
+  onMemberChange(member: MemberInfo): void {
+    const { name, status, crashed, startedMs } = member;
+    if (name === this.name || this.#stage === 'stopped') return;
+    if (status <= STATUS.suspect) {
+      if (this.#outages.end(name, startedMs)) this.#publisher?.onReturn(name);
+      if (!this.#hasTopics(member)) return;
+      if (!this.closed) this.#publisher?.onJoin(name);
       this.subscriber.onJoin(name);
+    } else if (status === STATUS.dead && !crashed && this.#hasTopics(member)) {
+      this.#outages.begin(name, startedMs);
+      this.#publisher?.onAway(name);
+      this.subscriber.onAway(name);
+    } else {
+      this.#outages.end(name);
+      this.#onGone(name, status === STATUS.left);
     }
   }
 
-  /** Resolves with true when all that was published is sent. */
-  leave(limitMs: number): Promise<boolean> | undefined {
-    const wasClosed = this.#isClosed;
-    this.#isClosed = true;
-    return wasClosed ? undefined : this.#publisher?.leave(limitMs);
+  #onGone(member: string, hasLeft: boolean): void {
+    this.#publisher?.onGone(member, hasLeft);
+    this.subscriber.onGone(member, hasLeft);
+  }
+
+  #hasTopics({ name, extended }: MemberInfo): boolean {
+    return extended && this.#parts.bridge.hasProgram?.(name) !== false;
+  }
+
+  /** Ends the subscriptions at their publishers. Resolves when the listeners have finished with what has arrived. */
+  async unsubscribe(): Promise<void> {
+    if (this.#stage !== 'open') return;
+    this.#stage = 'unsubscribed';
+    await within(this.clock, UNSUBSCRIBE_MS, this.subscriber.leave());
+    this.subscriber.stop();
+    this.#publisher?.commit();
+    await this.#parts.delivered();
+    await this.subscriptions.calls.finished();
+  }
+
+  /** Refuses further messages, and sends those that wait. */
+  close(limitMs: number): Promise<readonly string[]> {
+    this.subscriptions.calls.close(this.#warnOfRefusal);
+    this.closed ??= this.#publisher?.leave(limitMs) ?? Promise.resolve([]);
+    return this.closed;
+  }
+
+  get isStopped(): boolean {
+    return this.#stage === 'stopped';
   }
 
   stop(): void {
-    this.#isClosed = true;
+    this.#stage = 'stopped';
+    this.closed ??= Promise.resolve([]);
+    this.subscriptions.calls.close(this.#warnOfRefusal);
     this.#publisher?.stop();
     this.subscriber.stop();
+    this.#outages.stop();
+    this.#notices.stop();
   }
 
   // TopicsPort
@@ -194,9 +311,13 @@ export class PubSub implements TopicsPort {
 
   members(): string[] {
     const all = this.#parts.bridge.members();
-    return all.flatMap(({ name, status, extended }) =>
-      extended && status <= STATUS.suspect && name !== this.name ? name : [],
+    return all.flatMap((one) =>
+      one.status <= STATUS.suspect && one.name !== this.name && this.#hasTopics(one) ? one.name : [],
     );
+  }
+
+  isAway(member: string): boolean {
+    return this.#outages.has(member);
   }
 
   deliver(from: string, chunk: Uint8Array, count: number, taken: () => void): void {
@@ -206,27 +327,30 @@ export class PubSub implements TopicsPort {
     this.#parts.queue(new Array<Published>(count).fill({ type: 'published', from, chunk, at: 0 }), taken, later);
   }
 
-  gap(reason: 'loss' | 'overflow'): void {
+  /** Returns false when the gap concerns no subscription. */
+  gap(reason: 'loss' | 'overflow', scope: GapScope): boolean {
+    const concerned = this.subscriptions.concernedBy(scope);
+    if (concerned.length === 0) return false;
     if (reason === 'overflow')
       this.warn(
         'HEARSAY_SLOW_SUBSCRIBER',
         this.name,
         'the program takes published messages too slowly, and has missed some',
       );
-    if (this.#lastGap) return;
-    const gap = gapEvent(reason);
-    this.#lastGap = gap;
-    this.#parts.queue([gap], () => {
-      if (this.#lastGap === gap) this.#lastGap = undefined;
-    });
+    if (!this.#lastGap) {
+      this.#lastGap = { type: 'missed', reason, concerned: new Set() };
+      this.#parts.queue([this.#lastGap], () => {});
+    }
+    for (const subscription of concerned) this.#lastGap.concerned.add(subscription);
+    return true;
   }
 
-  notify(to: readonly string[], notice: Notice): Promise<readonly string[]> {
+  notify(to: readonly string[], data: Uint8Array): Promise<ReadonlyMap<string, Uint8Array>> {
     const { bridge } = this.#parts;
-    const request = { to, requestKind: REQUEST_KIND.routing, data: Uint8Array.of(notice), timeoutMs: SUBSCRIBED_MS };
+    const request = { to, requestKind: REQUEST_KIND.routing, data, timeoutMs: SUBSCRIBED_MS };
     return callLayer(layerCallerOf(bridge.call.bind(bridge)), 'messages', 'ask', request).then(
-      ({ silent }) => silent,
-      () => to,
+      ({ answers }) => new Map(answers.map((answer) => [answer.name, answer.data])),
+      () => new Map(),
     );
   }
 

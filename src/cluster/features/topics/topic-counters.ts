@@ -77,7 +77,8 @@ export class TopicCounters {
 
   gap(topic: string): void {
     this.#all.gaps++;
-    this.#of(topic).gaps++;
+    // A gap for a million subscriptions must not evict the counters of the busy topics.
+    if (this.#byTopic.size < COUNTED_MAX || this.#byTopic.has(topic)) this.#of(topic).gaps++;
   }
 
   /** The total, then the busiest topics, then silent ones with subscribers. undefined when topics are not in use. */

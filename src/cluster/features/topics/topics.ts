@@ -1,11 +1,19 @@
 import { isFrame } from '../../../layers/topics/frame.ts';
 import { TopicNames } from '../../../topics/names.ts';
+import type { GapScope } from '../../../topics/port.ts';
 import { type InterestChange, TOPICS_MAX, TopicIndex } from '../../../topics/topic-index.ts';
 import { ownBytes } from '../../../util/bytes.ts';
 import { HearsayError } from '../../../util/errors.ts';
 import { AS_IS, BOOLEAN } from '../../../util/options.ts';
-import { booleanArgument, functionArgument, optionsArgument, topicArgument } from '../../input/arguments.ts';
+import {
+  booleanArgument,
+  functionArgument,
+  optionsArgument,
+  signalArgument,
+  topicArgument,
+} from '../../input/arguments.ts';
 import { invalidValue } from '../../input/describe.ts';
+import { ListenerCalls } from './listener-calls.ts';
 import type { TopicCounters, TopicStats } from './topic-counters.ts';
 
 /** The topic of a message or a request. */
@@ -36,7 +44,7 @@ export interface TopicGap {
   /**
    * - `overflow`: this program took its messages too slowly.
    * - `pause`: this process was paused.
-   * - `failure`: a member was declared dead.
+   * - `failure`: a member has crashed, or has stayed silent.
    * - `partition`: a member or a zone was out of reach.
    * - `loss`: a link broke, or a sender gave up on a message.
    */
@@ -57,17 +65,28 @@ export interface PublishOptions {
   readonly self?: boolean | undefined;
 }
 
-interface Subscription {
+/** Options of `flush()`. */
+export interface FlushOptions {
+  /** Ends the wait with ERR_ABORTED. The messages are still sent. */
+  readonly signal?: AbortSignal | undefined;
+}
+
+export interface Subscription {
   readonly topic: string;
   readonly listener: TopicListener;
   readonly onGap: SubscriptionOptions['onGap'];
+  readonly sinceMs: number;
+  /** The sync that has told the publishers of its topic (see Subscriber). */
+  syncId: number;
+  isEnded: boolean;
 }
 
 export interface SubscriptionsPort {
-  /** Called when the first subscription with `onGap` is made. */
+  now(): number;
+  /** Called when the first subscription is made. */
   watchGaps(): void;
-  /** Called when a topic or a prefix gets its first subscription, or loses its last. */
-  changed(change: InterestChange): void;
+  /** Called when a topic or a prefix gets its first subscription, or loses its last. Returns its `syncId`. */
+  changed(change: InterestChange): number;
 }
 
 const PUBLISH_FORMS = { self: BOOLEAN };
@@ -76,8 +95,10 @@ const FORMS = { prefix: BOOLEAN, onGap: AS_IS };
 /** The listeners of topics, on the application's thread. */
 export class Subscriptions {
   readonly index = new TopicIndex<Subscription>();
+  readonly calls = new ListenerCalls();
+  /** True from the first subscription on. */
+  isUsed = false;
   readonly #port: SubscriptionsPort;
-  readonly #withGaps = new Set<Subscription>();
   readonly #names = new TopicNames();
   readonly #counters: TopicCounters;
   readonly #topicsMax: number;
@@ -98,18 +119,21 @@ export class Subscriptions {
     if (typeof listener !== 'function')
       throw new HearsayError('ERR_ARGUMENT_INVALID', invalidValue('listener', listener, 'a function'));
     const isPrefix = booleanArgument('prefix', optionsArgument(options, FORMS).prefix, false);
-    const subscription = { topic, listener, onGap: options.onGap };
+    const syncId = this.index.first(topic, isPrefix)?.syncId ?? 0;
+    const subscription = { topic, listener, onGap: options.onGap, sinceMs: this.#port.now(), syncId, isEnded: false };
     functionArgument('onGap', subscription.onGap);
     if (this.index.size >= this.#topicsMax && !this.index.has(topic, isPrefix))
       throw new HearsayError('ERR_TOPIC_LIMIT', `subscribe: expected at most ${this.#topicsMax} topics; use a prefix`);
-    if (subscription.onGap && this.#withGaps.add(subscription).size === 1) this.#port.watchGaps();
-    if (this.index.add(topic, isPrefix, subscription)) this.#port.changed({ topic, isPrefix, isWanted: true });
+    if (!this.isUsed) this.#port.watchGaps();
+    this.isUsed = true;
+    if (this.index.add(topic, isPrefix, subscription))
+      subscription.syncId = this.#port.changed({ topic, isPrefix, isWanted: true });
     return this.#remove.bind(this, subscription, isPrefix);
   }
 
   #remove(subscription: Subscription, isPrefix: boolean): void {
     const { topic } = subscription;
-    this.#withGaps.delete(subscription);
+    subscription.isEnded = true;
     if (this.index.delete(topic, isPrefix, subscription)) this.#port.changed({ topic, isPrefix, isWanted: false });
   }
 
@@ -121,23 +145,41 @@ export class Subscriptions {
     const subscriptions = this.index.match(topic);
     if (subscriptions.length === 0) return;
     const data = ownBytes(bytes, start + 1 + (bytes[start] as number), end);
-    const message: TopicMessage = { topic, from, data, via };
-    for (const { listener } of subscriptions) listener(message);
+    this.calls.each(subscriptions, callListener, { topic, from, data, via });
   }
 
-  deliverGap(reason: TopicGap['reason']): void {
-    const errors: unknown[] = [];
-    for (const { topic, onGap } of [...this.#withGaps]) {
-      this.#counters.gap(topic);
-      // A listener that throws must not hide the gap from the others.
-      try {
-        onGap?.({ topic, reason });
-      } catch (error) {
-        errors.push(error);
-      }
-    }
-    if (errors.length > 0) throw errors[0];
+  deliverMessage(message: TopicMessage): void {
+    this.calls.each(this.index.match(message.topic), callListener, message);
   }
+
+  concernedBy(scope: GapScope): Subscription[] {
+    if ('syncIds' in scope) {
+      const [after, last] = scope.syncIds;
+      return [...this.index.all()].filter(({ syncId }) => syncId > after && syncId <= last);
+    }
+    const nowMs = this.#port.now();
+    return scope.losses.flatMap(({ topic, ageMs }) =>
+      (topic === '' ? [...this.index.all()] : this.index.match(topic)).filter(
+        ({ sinceMs }) => sinceMs <= nowMs - ageMs,
+      ),
+    );
+  }
+
+  deliverGap(reason: TopicGap['reason'], concerned: Iterable<Subscription> = this.index.all()): void {
+    this.calls.each([...concerned], this.#reportGap, reason);
+  }
+
+  readonly #reportGap = ({ topic, onGap, isEnded }: Subscription, reason: TopicGap['reason']): unknown => {
+    if (isEnded) return undefined;
+    this.#counters.gap(topic);
+    return onGap?.({ topic, reason });
+  };
+}
+
+const callListener = ({ listener }: Subscription, message: TopicMessage): unknown => listener(message);
+
+export function flushSignal(options: FlushOptions): AbortSignal | undefined {
+  return signalArgument('signal', optionsArgument(options, { signal: AS_IS }).signal);
 }
 
 /** Whether a message also goes to the subscribers in its publisher's process. */

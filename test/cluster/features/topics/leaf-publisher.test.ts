@@ -4,7 +4,7 @@ import { LeafPublisher } from '../../../../src/cluster/leaf/publisher.ts';
 test('a leaf that leaves waits five seconds for a core member that does not answer', async () => {
   vi.useFakeTimers();
   onTestFinished(() => vi.useRealTimers());
-  const publisher = new LeafPublisher(() => new Promise(() => {}));
+  const publisher = new LeafPublisher({ home: async () => 1, ask: () => new Promise(() => {}) });
   const drained = vi.fn();
   void publisher.publish('t', new Uint8Array(1));
   void publisher.drain().then(drained);

@@ -2,7 +2,7 @@
 import { Cluster } from 'hearsay';
 import { expect, onTestFinished, test } from 'vitest';
 import { textOf } from '../../../../src/util/bytes.ts';
-import { startNodes, TIMEOUT_MS } from '../../../helpers/clusters.ts';
+import { startNode, startNodes, TIMEOUT_MS } from '../../../helpers/clusters.ts';
 import { range } from '../../../topics/scene.ts';
 
 const POLL = { timeout: TIMEOUT_MS };
@@ -81,4 +81,43 @@ test('the limits of a leaf are refused clearly, and its subscriptions end at the
   await phone.leave();
   await expect.poll(subscribers, POLL).toBe(0);
   await expect(phone.publish('t', 'x')).rejects.toMatchObject({ code: 'ERR_CLUSTER_STOPPED' });
+});
+
+test('a leaf publishes through a deploy of all members without a rejection, a duplicate or a change of order', async () => {
+  const members = await startNodes(['a', 'b', 'c'], OPTIONS);
+  const phone = await startLeaf('phone', members[0]);
+  await expect.poll(() => phone.cores.length, POLL).toBe(2);
+  const watcher = await startNode('watcher', { ...OPTIONS, seeds: [members[0].self.address] });
+  const { heard, gaps } = listen(watcher, 't');
+  await watcher.subscribed();
+  let [count, isDeploying] = [0, true];
+  const load = (async () => {
+    while (isDeploying) await phone.publish('t', `${count++}`);
+  })();
+  for (const member of members) {
+    await startNode(`${member.name}2`, { ...OPTIONS, seeds: [watcher.self.address] });
+    await member.shutdown();
+  }
+  await expect.poll(() => count, POLL).toBeGreaterThan(count + 1);
+  isDeploying = false;
+  await load;
+  await phone.flush();
+  await expect.poll(() => heard, POLL).toEqual(range(count).map((i) => `phone ${i}`));
+  expect(gaps).toEqual([]);
+});
+
+test("a leaf's flush() names a subscriber that has crashed, also after an abort and the leave of its core member", async () => {
+  const [core] = await startNodes(['core'], OPTIONS);
+  const phone = await startLeaf('phone', core);
+  await phone.publish('t', 'for nobody');
+  await phone.flush();
+  const other = await startNode('other', { ...OPTIONS, seeds: [core.self.address] });
+  listen(other, 't');
+  await other.subscribed();
+  await other.stop();
+  await phone.publish('t', 'lost');
+  await expect(phone.flush({ signal: AbortSignal.timeout(0) })).rejects.toMatchObject({ code: 'ERR_ABORTED' });
+  await core.leave({ timeoutMs: 100 });
+  await expect(phone.flush()).rejects.toMatchObject({ code: 'ERR_MESSAGES_LOST', members: ['other'] });
+  await phone.flush();
 });

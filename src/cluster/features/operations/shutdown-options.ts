@@ -1,0 +1,69 @@
+import { HearsayError } from '../../../util/errors.ts';
+import { AS_IS, BOOLEAN, MS, type Resolved } from '../../../util/options.ts';
+import type { LeaveOptions } from '../../bridge/abort.ts';
+import { booleanArgument, msArgument, optionsArgument } from '../../input/arguments.ts';
+import { hasMethods } from '../../input/checks.ts';
+import { invalidValue } from '../../input/describe.ts';
+
+/** Default time for each entry of `close`, ms. */
+const CLOSE_TIMEOUT_MS = 10_000;
+
+/**
+ * Something to close: a function, which is awaited, or a server. A server's close() calls back, returns a
+ * promise, or is synchronous and has no parameter.
+ */
+export type Closable = (() => unknown) | { close(done: (error?: Error) => void): unknown };
+
+/** Options of `cluster.shutdown()`. */
+export interface ShutdownOptions extends Pick<LeaveOptions, 'rejectOnLoss'> {
+  /** The servers or functions to close after the node has drained. They are closed in the given order. */
+  readonly close?: Closable | readonly Closable[] | undefined;
+  /**
+   * The time limit for each entry of `close`, ms; 0 = no limit. Default 10000. The node leaves the cluster even
+   * if the limit is exceeded.
+   */
+  readonly timeoutMs?: number | undefined;
+  /**
+   * How long the servers keep serving after `isReady` has become false, ms. Set it to the time that your load balancer
+   * needs to notice. Default 0.
+   */
+  readonly delayMs?: number | undefined;
+}
+
+export interface ShutdownPlan {
+  readonly closables: readonly Closable[];
+  readonly timeoutMs: number;
+  readonly delayMs: number;
+  readonly rejectOnLoss: boolean;
+}
+
+/** Validates the options of shutdown() and fills in the defaults. Throws ERR_ARGUMENT_INVALID. */
+export function shutdownArguments(options: ShutdownOptions): ShutdownPlan {
+  const {
+    close = [],
+    delayMs,
+    timeoutMs,
+    rejectOnLoss,
+  } = optionsArgument(options, { close: AS_IS, delayMs: MS, timeoutMs: MS, rejectOnLoss: BOOLEAN });
+  const closables: unknown[] = [close].flat();
+  for (const one of closables) {
+    if (typeof one !== 'function' && !hasMethods(one, ['close']))
+      throw new HearsayError('ERR_ARGUMENT_INVALID', invalidValue('close', one, 'a function or a server with close()'));
+  }
+  return {
+    closables: closables as Closable[],
+    timeoutMs: msArgument('timeoutMs', timeoutMs, CLOSE_TIMEOUT_MS),
+    delayMs: msArgument('delayMs', delayMs, 0),
+    rejectOnLoss: booleanArgument('rejectOnLoss', rejectOnLoss, false),
+  };
+}
+
+/** Validates the options of leave() and fills in the defaults. Throws ERR_ARGUMENT_INVALID. */
+export function leaveArguments(options: LeaveOptions, defaultTimeoutMs: number): Resolved<LeaveOptions> {
+  const given = optionsArgument(options, { timeoutMs: MS, lingerMs: MS, rejectOnLoss: BOOLEAN });
+  return {
+    timeoutMs: msArgument('timeoutMs', given.timeoutMs, defaultTimeoutMs),
+    lingerMs: msArgument('lingerMs', given.lingerMs, 0),
+    rejectOnLoss: booleanArgument('rejectOnLoss', given.rejectOnLoss, false),
+  };
+}
