@@ -88,8 +88,9 @@ const trials = await loadTrials(ROOT, [
     : []),
 ]);
 // Older members need gossip, which exceeds the limits of `changes`, and flap in the partial partitions of `detector`.
-// They also lack what `messages` and `starved` check. `overload` preloads the tables, which needs kernels of one release.
-const UNMIXED = ['changes', 'detector', 'messages', 'overload', 'starved'];
+// They also lack what `messages` and `starved` check. `overload` and `splits` preload the tables, which needs kernels
+// of one release.
+const UNMIXED = ['changes', 'detector', 'messages', 'overload', 'splits', 'starved'];
 for (const kind of kindsOf(trials, sweep).filter((each) => !UNMIXED.includes(each))) {
   let failed = 0;
   for (const seed of sweep.seeds) {

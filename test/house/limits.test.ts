@@ -79,6 +79,8 @@ function complaintsAbout({ cells }: Row, constants: Readonly<Record<string, numb
 const page = ['docs/limits.md', 'docs/internals/limits.md']
   .map((path) => readText(path))
   .join('\n')
+  // The page for users has the names in comments.
+  .replace(/<!--([\w.]+)-->/g, ' (`$1`)')
   .replace(/<!-- attack:start -->.*<!-- attack:end -->/s, '');
 const rows = rowsOf(page);
 
