@@ -456,7 +456,7 @@ function differencesIn(plan: RangePlan, store: ReconcileStore, salt: number, ope
   const message = decodeRange(plan.id, opening, plan);
   if (typeof message === 'string' || message.roots === undefined) return 0;
   const part = message.sums[0];
-  if (part === undefined || part.depth > 0 || plan.sumWords > 1) return 0;
+  if (part === undefined || part.depth > 0 || plan.sumWords > 1 || store.index.size === 0) return 0;
   const sum = { count: 0, low: 0, high: 0 };
   let differing = 0;
   part.sums.forEach((theirs, prefix) => {
@@ -464,7 +464,7 @@ function differencesIn(plan: RangePlan, store: ReconcileStore, salt: number, ope
     if (theirs !== shortSum(sum.count, sum.low, sum.high, salt)) differing++;
   });
   const parts = part.sums.length;
-  return Math.min(store.index.size, -parts * Math.log(1 - differing / parts));
+  return Math.min(message.roots.records.count, -parts * Math.log(1 - differing / parts));
 }
 
 /** Makes a strategy that uses the tree of this plan. */

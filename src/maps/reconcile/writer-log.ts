@@ -4,7 +4,7 @@ import { SequenceList } from './sequence-list.ts';
 
 /**
  * Maximum number of runs in a writer's `ahead` list, which holds the sequence numbers that we have seen beyond a gap
- * (WriterVersion in port.ts). Further runs are forgotten, which only causes their records to be sent again.
+ * (WriterVersion in port.ts). Further runs are forgotten, and recovered from the stored records when gaps have closed.
  */
 const AHEAD_MAX = 256;
 
@@ -28,6 +28,8 @@ class Writer extends SequenceList {
   max = 0;
   gc = 0;
   ahead = NO_RUNS;
+  /** Runs above this sequence were forgotten; 0 when none were. */
+  forgottenAfter = 0;
   /**
    * The two signed 32-bit halves of the hash of this writer's version, as last added to WriterLog's `sum`. Both are 0
    * when the writer is not part of that sum.
@@ -163,7 +165,10 @@ export class WriterLog implements WriterLogView {
     if (writer.ahead === NO_RUNS) writer.ahead = [];
     const { ahead } = writer;
     // A full comparison brings the records in random order, so most of them lie beyond the runs that are kept.
-    if (ahead.length === 2 * AHEAD_MAX && from > (ahead[2 * AHEAD_MAX - 1] as number)) return;
+    if (ahead.length === 2 * AHEAD_MAX && from > (ahead[2 * AHEAD_MAX - 1] as number)) {
+      writer.forgottenAfter = Math.min(writer.forgottenAfter || from, from);
+      return;
+    }
     let first = from + 1;
     let last = to;
     // Insert the range [first, last] into the sorted ranges of `ahead`, merging it with those that it overlaps or
@@ -180,10 +185,32 @@ export class WriterLog implements WriterLogView {
       max = Math.max(max, ahead[1] as number);
       ahead.splice(0, 2);
     }
-    if (ahead.length > 2 * AHEAD_MAX) ahead.length = 2 * AHEAD_MAX;
+    if (ahead.length > 2 * AHEAD_MAX) {
+      ahead.length = 2 * AHEAD_MAX;
+      const kept = ahead.at(-1) as number;
+      writer.forgottenAfter = Math.min(writer.forgottenAfter || kept, kept);
+    }
     if (ahead.length >= 2 * GAPS_MAX) this.#gappy.add(name);
     else this.#gappy.delete(name);
     if (max > writer.max) this.#become(writer, max);
+    if (writer.forgottenAfter > 0 && ahead.length < 2 * GAPS_MAX) this.#recover(writer);
+  }
+
+  /** Once a writer is not gappy, exchanges trust its version, and would send all records of forgotten runs again. */
+  #recover(writer: Writer): void {
+    const after = Math.max(writer.max, writer.forgottenAfter);
+    writer.forgottenAfter = 0;
+    let [from, to] = [after, after];
+    writer.visitAfter(after, (sequence) => {
+      if (sequence > to + 1) {
+        this.cover(writer.name, from, to);
+        from = sequence - 1;
+      }
+      to = sequence;
+      return writer.forgottenAfter === 0;
+    });
+    if (writer.forgottenAfter === 0) this.cover(writer.name, from, to);
+    else writer.forgottenAfter = Math.min(writer.forgottenAfter, from);
   }
 
   /**

@@ -155,6 +155,20 @@ describe.each(sweep([1], [1, 2, 6]))('a record crosses the network about once, s
     expect((total(maps, received) - before) / 6000).toBeLessThan(1.4);
   });
 
+  it.each([5, 35])('to a new replica while writes go on every %d ms', LONG_SWEEP, (everyMs) => {
+    const { sim, maps } = holders(2, 3, 5000);
+    sim.rule(() => ({ delayMs: 10 }));
+    for (const i of range(500)) {
+      if (i === 20) sim.map('n2', 'm').synced(() => {});
+      maps[0].set(`new${i}`, 'v');
+      maps[0].counter('writes').add();
+      sim.run(everyMs);
+    }
+    const late = sim.map('n2', 'm');
+    untilSame(sim, [...maps, late]);
+    expect(received(late) / 6000).toBeLessThan(1.2);
+  });
+
   it('unless its source stalls: then another holder takes over', LONG_SWEEP, () => {
     const { sim, maps } = holders(2, 3, 14_000);
     const before = maps.map(({ stats }) => stats.streamBytes);

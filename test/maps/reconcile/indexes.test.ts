@@ -227,3 +227,14 @@ describe('hashes of a map', () => {
     expect(mine.keyId).not.toBe(other.keyId);
   });
 });
+
+it('records that arrive in random order are all covered in the end, although most runs were forgotten', () => {
+  const log = new WriterLog(new StateHash(new Uint32Array(4)));
+  for (let slot = 0; slot < 5000; slot++) {
+    const sequence = 1 + ((slot * 3089) % 5000);
+    if (sequence === 4000) continue;
+    log.add('w', sequence, slot);
+    log.cover('w', sequence - 1, sequence);
+  }
+  expect(log.version('w')).toMatchObject({ max: 3999, ahead: [4001, 5000] });
+});
