@@ -74,12 +74,12 @@ interface Exchange {
   readonly peer: string;
   readonly id: number;
   readonly isOpener: boolean;
-  readonly strategy: Strategy;
+  readonly opening: Opening;
   readonly conversation: Conversation;
   readonly retransmission: Retransmission;
   readonly beganMs: number;
-  readonly report: Reported | undefined;
-  readonly mayWait: boolean;
+  /** True once the exchange has waited for a download. */
+  hasWaited: boolean;
   touchedMs: number;
   turns: number;
   /** Received messages that are not handled yet. */
@@ -246,10 +246,12 @@ export class Exchanges {
     if (!exchange) return false;
     if (!this.#isOpen(exchange)) return this.#ready.length > 0;
     if (this.#mustWait(nowMs, exchange)) {
+      exchange.hasWaited = true;
       this.#download.hold(exchange);
       return this.hasWork;
     }
-    if (exchange.isSending) this.#fill(nowMs, exchange);
+    if (exchange.hasWaited && exchange.isOpener) this.#reopen(nowMs, exchange);
+    else if (exchange.isSending) this.#fill(nowMs, exchange);
     else if (exchange.outbox.length > 0) this.#flush(exchange);
     else this.#handle(nowMs, exchange);
     if (exchange.inbox.length > 0 && !exchange.isSending) this.#ready.push(exchange);
@@ -296,7 +298,7 @@ export class Exchanges {
   }
 
   #open(nowMs: number, peer: string, isOpener: boolean, opening: Opening): Exchange {
-    const { strategy, mode, salt: id, report, mayWait = false } = opening;
+    const { strategy, mode, salt: id } = opening;
     let applied = 0;
     const apply: ReconcileStore['apply'] = (atMs, entries, covers) => {
       const isDownload = applied + entries.length >= DOWNLOAD_RECORDS;
@@ -316,11 +318,10 @@ export class Exchanges {
       peer,
       id,
       isOpener,
-      strategy,
+      opening,
       conversation,
       retransmission: new Retransmission(),
-      report,
-      mayWait,
+      hasWaited: false,
       beganMs: nowMs,
       touchedMs: nowMs,
       turns: 0,
@@ -345,7 +346,7 @@ export class Exchanges {
   #mustWait(nowMs: number, exchange: Exchange): boolean {
     const download = this.#download.current(nowMs);
     if (!download || download === exchange || !isUnanswered(exchange) || exchange.areTheyDone) return false;
-    return exchange.inbox.length > 0 && (exchange.mayWait || exchange.peer === download.peer);
+    return exchange.inbox.length > 0 && (exchange.opening.mayWait || exchange.peer === download.peer);
   }
 
   #resume(nowMs: number): void {
@@ -353,6 +354,15 @@ export class Exchanges {
       exchange.touchedMs = nowMs;
       this.#ready.push(exchange);
     }
+  }
+
+  /** The answer that has waited says what the peer lacked then. It may have downloaded those records since. */
+  #reopen(nowMs: number, exchange: Exchange): void {
+    const { peer, id, opening } = exchange;
+    this.#exchanges.delete(keyOf(peer, id, true));
+    this.#download.noteEnd(exchange);
+    this.#options.send(peer, this.#head(exchange, FLAG.busy).toBytes(), false, 0, false);
+    this.begin(nowMs, peer, { ...opening, salt: (id + 1) >>> 0 });
   }
 
   #handle(nowMs: number, exchange: Exchange): void {
@@ -459,7 +469,7 @@ export class Exchanges {
     this.#resume(nowMs);
     const report: ExchangeReport = {
       peer: exchange.peer,
-      strategy: exchange.strategy.name,
+      strategy: exchange.opening.strategy.name,
       isOpener: exchange.isOpener,
       isComplete: problem === undefined,
       problem,
@@ -468,7 +478,7 @@ export class Exchanges {
       durationMs: nowMs - exchange.beganMs,
       needsFull: exchange.conversation.needsFull,
     };
-    exchange.report?.(report, exchange.isPeerLeaving);
+    exchange.opening.report?.(report, exchange.isPeerLeaving);
     this.#options.finished(report, nowMs);
   }
 }

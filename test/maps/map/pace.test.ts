@@ -169,6 +169,23 @@ describe.each(sweep([1], [1, 2, 6]))('a record crosses the network about once, s
     expect(received(late) / 6000).toBeLessThan(1.2);
   });
 
+  it('to new replicas that write as soon as they start', LONG_SWEEP, () => {
+    const { sim } = holders(1, 4);
+    const late = [1, 2, 3].map((i) => sim.map(`n${i}`, 'm'));
+    // The holder's answers come just before those of the other new replicas.
+    sim.rule(({ from }) => ({ delayMs: from === 'n0' ? 15 : 20 }));
+    sim.block('n0', 60);
+    for (const [i, map] of late.entries()) map.set(`own${i}`, 'v');
+    sim.run(50);
+    for (const [i, map] of late.entries()) {
+      map.set(`more${i}`, 'v');
+      map.synced(() => {});
+    }
+    sim.run(5000);
+    expect(late.map(({ size }) => size)).toEqual(late.map(() => KEYS + 6));
+    expect(total(late, received) / 3 / KEYS).toBeLessThan(1.2);
+  });
+
   it('unless its source stalls: then another holder takes over', LONG_SWEEP, () => {
     const { sim, maps } = holders(2, 3, 14_000);
     const before = maps.map(({ stats }) => stats.streamBytes);
