@@ -241,7 +241,8 @@ export class Simulation {
         `node ${JSON.stringify(name)} was started again; take its new Cluster from cluster()`,
       );
     });
-    for (const { cluster } of this.nodes.values()) cluster?.[MEET](name);
+    // In a mixed trial, the Cluster of an earlier release lacks this method.
+    for (const { cluster } of this.nodes.values()) cluster?.[MEET]?.(name);
     return node.cluster;
   }
 
