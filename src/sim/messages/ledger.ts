@@ -25,10 +25,12 @@ interface Sent {
   readonly atMs: number;
 }
 
-/** The reference model of messages with a topic. Each method throws when a guarantee is broken. */
+/** The reference model of messages with a topic. */
 export class MessageLedger {
   /** False while no fault keeps a member from knowing what it has lost. A gap then needs a lost message. */
   isInDoubt = false;
+  /** The first wrong delivery. An error in a listener could end the process instead of the trial. */
+  violation: string | undefined;
   /** The gaps that came without doubt, each with the number of messages before it. */
   readonly #certainGaps: [Listener, number][] = [];
   readonly #sent: Sent[] = [];
@@ -69,18 +71,17 @@ export class MessageLedger {
     if (!listener.received.has(id)) listener.owed.add(id);
   }
 
-  receive(listener: Listener, id: number, topic: string): Sent {
+  receive(listener: Listener, id: number, topic: string): void {
     const sent = this.#sent[id];
     if (sent?.topic !== topic || !matches(listener, topic))
-      throw new Error(`misrouted: ${this.#describe(listener, id)}`);
-    if (listener.received.has(id)) throw new Error(`twice: ${this.#describe(listener, id)}`);
-    if (sent.verb === 'publish') {
-      if (id < (listener.last.get(sent.process) ?? 0)) throw new Error(`order: ${this.#describe(listener, id)}`);
+      this.violation ??= `misrouted: ${this.#describe(listener, id)}`;
+    if (listener.received.has(id)) this.violation ??= `twice: ${this.#describe(listener, id)}`;
+    if (sent?.verb === 'publish') {
+      if (id < (listener.last.get(sent.process) ?? 0)) this.violation ??= `order: ${this.#describe(listener, id)}`;
       listener.last.set(sent.process, id);
     }
     listener.received.add(id);
     listener.owed.delete(id);
-    return sent;
   }
 
   /** A gap excuses the messages that were sent before it. */

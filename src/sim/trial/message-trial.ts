@@ -41,7 +41,8 @@ const IDLE_PACKETS_MAX = 12;
 export async function runMessageTrial(seed: number, options: TrialOptions = {}): Promise<TrialReport> {
   const { simulation, outcomeOf } = stage({ seed, history: 0, tuning: { compression: false } }, options);
   const trial = new MessageTrial(simulation, seed);
-  const error: unknown = await trial.run().catch((thrown: unknown) => thrown);
+  const thrown: unknown = await trial.run().catch((reason: unknown) => reason);
+  const error = trial.violation ? new Error(trial.violation) : thrown;
   for (const { name } of simulation.up) simulation.crash(name);
   const nodes = simulation.nodes.size;
   return {
@@ -68,6 +69,10 @@ class MessageTrial {
     this.#random = new Prng(seed ^ 0x6d_73_67_73);
     this.#names = Array.from({ length: 3 + this.#random.below(this.#pick([2, 4, 9])) }, (_, i) => `n${i}`);
     this.#hasZones = this.#random.below(3) === 0;
+  }
+
+  get violation(): string | undefined {
+    return this.#ledger.violation;
   }
 
   async run(): Promise<void> {
