@@ -139,13 +139,15 @@ export class Publisher implements RemoteHost {
     const staged = this.#staged;
     // A chunk may wait for long, so it must not keep much more memory alive than it is counted for.
     const isGivenAway = 2 * end >= buffer.length;
-    const whole = isGivenAway ? buffer.subarray(0, end) : buffer.slice(0, end);
+    let whole = isGivenAway ? buffer.subarray(0, end) : undefined;
     if (isGivenAway) this.#buffer = new Uint8Array(BUFFER_BYTES);
     this.#end = 0;
     this.#staged = [];
     for (const outlet of staged) {
       const { ranges } = outlet;
-      const chunk = ranges[0] === 0 && ranges[1] === end ? whole : gather(whole, ranges);
+      const isWhole = ranges[0] === 0 && ranges[1] === end;
+      if (isWhole) whole ??= buffer.slice(0, end);
+      const chunk = isWhole && whole ? whole : gather(buffer, end, ranges);
       ranges.length = 0;
       outlet.add(chunk, serial);
     }
@@ -297,9 +299,18 @@ function setMembership<T>(set: Set<T>, item: T, isMember: boolean): void {
   else set.delete(item);
 }
 
-/** Copies these ranges (start, end, start, end, ...) into one chunk. */
-function gather(bytes: Uint8Array, ranges: readonly number[]): Uint8Array {
-  const chunk = new Uint8Array(ranges.reduce((sum, offset, i) => (i % 2 === 0 ? sum - offset : sum + offset), 0));
+/** Copies these ranges (start, end, start, end, ...) into one chunk. The bytes from `free` on may be overwritten. */
+function gather(bytes: Uint8Array, free: number, ranges: readonly number[]): Uint8Array {
+  const length = ranges.reduce((sum, offset, i) => (i % 2 === 0 ? sum - offset : sum + offset), 0);
+  if (free + length <= bytes.length) {
+    // For short messages, a view of each range costs more than a second copy.
+    for (let i = 0, at = free; i < ranges.length; i += 2) {
+      bytes.copyWithin(at, ranges[i] as number, ranges[i + 1]);
+      at += (ranges[i + 1] as number) - (ranges[i] as number);
+    }
+    return bytes.slice(free, free + length);
+  }
+  const chunk = new Uint8Array(length);
   for (let i = 0, at = 0; i < ranges.length; i += 2) {
     const part = bytes.subarray(ranges[i], ranges[i + 1]);
     chunk.set(part, at);
