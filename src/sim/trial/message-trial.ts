@@ -121,8 +121,21 @@ class MessageTrial {
     const { needlessGap, gaps } = this.#ledger;
     if (needlessGap) throw new Error(`needless gap: ${needlessGap}`);
     if (this.#isSteady && gaps > gapsBefore) throw new Error(`outage: messages were lost in ${ms} ms`);
+    if (fault === 'keys') await this.#overflow(victim);
     this.#isSteady = false;
     this.#ledger.isInDoubt = true;
+  }
+
+  /** Later, the gap of a dropped broadcast would hide a publisher that drops its queue in silence. */
+  async #overflow(victim: string): Promise<void> {
+    const sender = [...this.#programs.values()].find(({ cluster }) => cluster.name !== victim) as MessageProgram;
+    this.#simulation.block(victim, 1000);
+    for (let i = 0; i < 16; i++) {
+      sender.publish('room.1', 300_000);
+      await this.#simulation.runAsync(2);
+    }
+    await this.#simulation.runAsync(1000);
+    await this.#settle();
   }
 
   #pick<T>(values: readonly T[]): T {
