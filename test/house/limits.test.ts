@@ -31,6 +31,7 @@ const ALIASES: Readonly<Record<string, object>> = {
 const MODULES: Readonly<Record<string, string>> = {
   ENTRIES_MAX: 'protocol/packets/update-queue.ts',
   HEADER_BYTES: 'agent/http/limits.ts',
+  MAPS_MAX: 'maps/replication/map-directory.ts',
   MESSAGE_BYTES_MAX: 'maps/reconcile/codec.ts',
   UPDATE_BYTES_MAX: 'layers/leaves/update-log.ts',
   WANTED_MAX: 'layers/leaves/attached-leaves.ts',
