@@ -104,6 +104,23 @@ describe('work that runs when a shutdown begins', () => {
     expect([passed.ids, passed.gaps, taken.gaps, warnings.flat()]).toEqual([taken.ids, [], [], []]);
   });
 
+  it('a slow call of a listener finishes, however many quick ones have followed it', async () => {
+    const { sim, clusters, warnings } = await scene(2);
+    const [source, relay] = clusters;
+    const passed = [];
+    source.subscribe('out', ({ from }) => passed.push(from));
+    relay.subscribe('in', async ({ data }) => {
+      if (data.length === 1) return;
+      await sleep(sim, 'n1', 2000);
+      await relay.publish('out', data);
+    });
+    await Promise.all([source.subscribed(), relay.subscribed()]);
+    for (const data of ['slow', ...'q'.repeat(2000)]) void source.publish('in', data);
+    await sim.runAsync(200);
+    await relay.shutdown();
+    expect([passed, warnings.flat()]).toEqual([['n1'], []]);
+  });
+
   it('a listener that answers a broadcast after publishing has closed causes a warning, and no crash', async () => {
     const { sim, clusters, warnings } = await scene(2);
     const [source, relay] = clusters;

@@ -1,15 +1,16 @@
 import { SENT } from '../../../topics/publisher.ts';
 
-/** The promises of this many of the latest calls are kept. */
+/** The promises of this many of the latest calls are kept, besides those that watch() has taken. */
 const KEPT = 1024;
 
 /**
- * Calls the listeners of subscriptions, and lets a node that leaves wait for the asynchronous ones. Until then their
- * promises get no handler, which would hide their rejections.
+ * Calls the listeners of subscriptions, and lets a node that leaves wait for the asynchronous ones. A promise that the
+ * program may also hold gets no handler until then, because that would hide its rejection or report it twice.
  */
 export class ListenerCalls {
   isCalling = false;
   readonly #latest: Promise<unknown>[] = [];
+  readonly #watched = new Set<Promise<unknown>>();
   #count = 0;
   #isExempt = false;
   #onRefused: (() => void) | undefined;
@@ -34,6 +35,17 @@ export class ListenerCalls {
     throw errors[0];
   }
 
+  /** Takes the promise of an `async` listener, which nobody else holds, for as long as it is pending. */
+  watch(call: Promise<unknown>): void {
+    if (this.#isExempt) return;
+    const end = (): unknown => this.#watched.delete(ended);
+    const ended: Promise<unknown> = call.then(end, (error) => {
+      end();
+      this.#onError(error);
+    });
+    this.#watched.add(ended);
+  }
+
   /** The running listener, if any, has begun the node's end and may await it. So that end must not wait for it. */
   exemptCaller(): void {
     this.#isExempt = true;
@@ -41,7 +53,7 @@ export class ListenerCalls {
 
   /** Resolves when the calls so far have finished. */
   async finished(): Promise<void> {
-    await Promise.all(await this.#watchRunning());
+    await Promise.all([...(await this.#watchRunning()), ...this.#watched]);
   }
 
   /** From now on, a listener that rejects because the node has stopped calls `onRefused`, and crashes nothing. */

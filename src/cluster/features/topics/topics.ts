@@ -120,7 +120,16 @@ export class Subscriptions {
       throw new HearsayError('ERR_ARGUMENT_INVALID', invalidValue('listener', listener, 'a function'));
     const isPrefix = booleanArgument('prefix', optionsArgument(options, FORMS).prefix, false);
     const syncId = this.index.first(topic, isPrefix)?.syncId ?? 0;
-    const subscription = { topic, listener, onGap: options.onGap, sinceMs: this.#port.now(), syncId, isEnded: false };
+    const isAsync = Reflect.get(listener, Symbol.toStringTag) === 'AsyncFunction';
+    const call: TopicListener = isAsync ? (message) => this.calls.watch(Promise.resolve(listener(message))) : listener;
+    const subscription = {
+      topic,
+      listener: call,
+      onGap: options.onGap,
+      sinceMs: this.#port.now(),
+      syncId,
+      isEnded: false,
+    };
     functionArgument('onGap', subscription.onGap);
     if (this.index.size >= this.#topicsMax && !this.index.has(topic, isPrefix))
       throw new HearsayError('ERR_TOPIC_LIMIT', `subscribe: expected at most ${this.#topicsMax} topics; use a prefix`);
