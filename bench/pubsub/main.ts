@@ -79,7 +79,7 @@ async function measure(all: readonly ChildProcess[], load: Load): Promise<Result
 function cellOf(kind: Load['kind'], results: readonly Result[]): string {
   const text = (key: keyof Result): string =>
     median(results.map((one) => one[key])).toLocaleString('en', { maximumSignificantDigits: 3 });
-  return `${kind === 'steady' ? `${text('p50Ms')} / ${text('p99Ms')} ms` : `${text('perSecond')}/s`}, ${text('cpuUs')} µs`;
+  return `${kind === 'steady' ? `p50 ${text('p50Ms')}, p99 ${text('p99Ms')} ms` : `${text('perSecond')}/s`}, CPU ${text('cpuUs')} µs`;
 }
 
 const [rounds = 1] = numbersOf('rounds', 1);
@@ -126,7 +126,7 @@ const lines = [
   `|---|${'--:|'.repeat(buses.length)}`,
   ...rows,
   '',
-  `Each cell has the messages per second, or the latency (p50 / p99), and then the CPU time per message, summed over all processes and the broker. All are medians of ${rounds} rounds of ${ROUND_MS} ms, after ${WARM_UP_ROUNDS} rounds of warm-up, with ${SETTLE_MS} ms between rounds. ${methodLine('make pubsub')}`,
+  `CPU time is per message, for all processes and the broker. Medians of ${rounds} rounds of ${ROUND_MS} ms, after ${WARM_UP_ROUNDS} rounds of warm-up, with ${SETTLE_MS} ms between rounds. ${methodLine('make pubsub')}`,
 ];
 console.log(lines.join('\n'));
 if (values.write) writeBetween('docs/performance.md', 'pubsub', lines);
