@@ -433,6 +433,7 @@ export class Calls {
     const { clock, idleMs = LINK_IDLE_MS } = this.#host;
     const nowMs = clock.now();
     for (const link of this.#current) {
+      link.requestReceipt();
       if (nowMs - link.usedMs >= idleMs && link.isIdle) this.#close(link, 'the link was idle');
       else if (!link.isOpen && link.isWaiting && nowMs - link.heardMs >= DIAL_MS)
         this.#close(link, 'the link does not open');

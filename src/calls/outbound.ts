@@ -38,6 +38,9 @@ export class Outbound extends Channel {
   readonly #open = new Map<number, Request>();
   /** Sent messages that await a receipt (an acknowledgement). Each receipt confirms the oldest group. */
   readonly #unconfirmed = new Fifo<Request[]>();
+  /** Sent messages for which no receipt has been requested yet (see Request.isAwaited). */
+  #unrequested: Request[] = [];
+  #isReceiptDue = false;
   readonly #wake: () => void;
   readonly #now: () => number;
   #lastId = 0;
@@ -55,7 +58,8 @@ export class Outbound extends Channel {
   }
 
   get isIdle(): boolean {
-    return this.#open.size === 0 && this.#unconfirmed.size <= Number(this.#proof === 'requested') && !this.isWaiting;
+    const isConfirmed = this.#unrequested.length === 0 && this.#unconfirmed.size <= Number(this.#proof === 'requested');
+    return this.#open.size === 0 && isConfirmed && !this.isWaiting;
   }
 
   /** True when a request is in the queue. */
@@ -93,16 +97,30 @@ export class Outbound extends Channel {
       this.write(commands, true);
     }
     if (!this.isOpen || this.isInDoubt) return;
-    const messages: Request[] = [];
+    const messages = this.#unrequested;
     const before = this.#lastId;
     for (let isMoving = true; isMoving; ) {
       isMoving = false;
       for (const lane of this.#lanes) isMoving = this.#start(lane, messages) || isMoving;
     }
     if (this.#lastId > before) this.progressMs = this.#now();
-    if (messages.length > 0) this.#unconfirmed.push(messages);
-    this.write(commands, messages.length > 0);
+    const wantsReceipt = messages.some(({ isAwaited }) => isAwaited || this.#isReceiptDue || this.isRetired);
+    if (wantsReceipt) this.#closeGroup();
+    this.write(commands, wantsReceipt);
     if (this.#lastId === ID_MAX) this.retire('the link is being replaced');
+  }
+
+  /** Requests the receipt for the messages that have waited to share one. */
+  requestReceipt(): void {
+    if (this.#unrequested.length === 0) return;
+    this.#isReceiptDue = true;
+    this.#wake();
+  }
+
+  #closeGroup(): void {
+    this.#unconfirmed.push(this.#unrequested);
+    this.#unrequested = [];
+    this.#isReceiptDue = false;
   }
 
   onReceipt(): void {
@@ -140,6 +158,7 @@ export class Outbound extends Channel {
     this.retire(why);
     for (const request of this.#open.values()) request.fail(why);
     this.#open.clear();
+    this.#closeGroup();
     while (this.#unconfirmed.size > 0) for (const message of this.#unconfirmed.shift() ?? []) message.fail(why);
   }
 

@@ -37,6 +37,8 @@ export class Request {
   /** Its id on the link; 0 until it is sent. */
   id = 0;
   isOver = false;
+  /** False for a message whose outcome is not urgent. It shares a later receipt, which saves a packet and a wakeup. */
+  isAwaited = true;
   /** Called by cancel(), so that the queue or table that holds the request can drop it. */
   onCancel: ((request: Request) => void) | undefined;
   readonly #done: (outcome: Outcome) => void;

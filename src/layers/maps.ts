@@ -52,7 +52,7 @@ export class Maps implements Layer {
   }
 
   receive(_: number, from: MemberRef, body: Uint8Array): void {
-    if (body[0] === 0 && body[1] === NOTE.records) {
+    if (isRecords(body)) {
       if (body[2] === 1) this.#forward(withHops(body, 0));
       if (!this.#ids.has(mapIdAt(body, 3))) return;
     }
@@ -89,6 +89,7 @@ export class Maps implements Layer {
       this.#port.send(member, bytes, {
         isReliable,
         isDense,
+        isAwaited: id !== 0 || !isRecords(bytes),
         done: (problem) => this.#reportSent(id, problem === undefined),
       });
     }
@@ -103,6 +104,10 @@ export class Maps implements Layer {
     else this.#ids.add(id);
     this.#port.setChecksum(id, checksum);
   }
+}
+
+function isRecords(message: Uint8Array): boolean {
+  return message[0] === 0 && message[1] === NOTE.records;
 }
 
 function withHops(note: Uint8Array, hops: number): Uint8Array {

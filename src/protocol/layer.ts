@@ -156,6 +156,8 @@ export interface SendOptions {
   readonly tail?: Uint8Array | undefined;
   /** @internal The receiver may refuse this reliable message. It then needs its own stream, to carry that answer. */
   readonly isRefusable?: boolean | undefined;
+  /** @internal False lets the result of a reliable message come up to a second late. Default true. */
+  readonly isAwaited?: boolean | undefined;
   /** Do not add membership updates to the packet. Default false. */
   readonly isBare?: boolean | undefined;
   /** Called with the result. `problem` is undefined when the message was written. */

@@ -50,7 +50,7 @@ export class LayerLinks {
     this.#ends?.stop();
   }
 
-  #sendOnLink(request: StreamRequest, { member, frame, tail }: LinkMessage): void {
+  #sendOnLink(request: StreamRequest, { member, frame, tail, isAwaited }: LinkMessage): void {
     const streams = this.#streams;
     const { engine, turn, world } = streams;
     const done = (outcome: Outcome): void => {
@@ -63,6 +63,7 @@ export class LayerLinks {
       else new OpenedStream(request, streams);
     };
     const sent = this.#open().calls.request(member, SERVICE.messages, frame(), done, tail);
+    sent.isAwaited = isAwaited;
     let cancel = world.after(LINK_WAIT_MS, () => {
       if (sent.id === 0) sent.cancel('the link is not ready');
       else cancel = world.after(Math.max(0, request.deadlineMs - world.now()), () => sent.cancel('timed out'));

@@ -149,6 +149,7 @@ export interface StreamRequest {
  */
 export interface LinkMessage {
   readonly member: string;
+  readonly isAwaited: boolean;
   frame(): Uint8Array;
   /** Bytes that continue the result of frame(). They are separate so that they need not be copied. */
   readonly tail: Uint8Array | undefined;

@@ -124,6 +124,7 @@ export class Streams {
     message: Uint8Array,
     tail: Uint8Array | undefined,
     isDense: boolean,
+    isAwaited: boolean,
   ): LinkMessage | undefined {
     const { members, self } = this.#context;
     if (
@@ -134,6 +135,7 @@ export class Streams {
     return {
       member: members.name(slot),
       tail,
+      isAwaited,
       frame: () => (isDense || tail ? message : packLayerFrame(message, this.#envelope.options)),
     };
   }

@@ -105,7 +105,7 @@ export class Unicast {
     to: Address,
     slot: number,
     payload: Uint8Array,
-    { isDense = false, isRefusable = false, tail, done }: UnicastOptions,
+    { isAwaited = true, isDense = false, isRefusable = false, tail, done }: UnicastOptions,
   ): void {
     const { config, self } = this.#context;
     const from = config.extensions ? self.name : undefined;
@@ -116,7 +116,7 @@ export class Unicast {
     };
     const link =
       type === MESSAGE.layer && slot >= 0 && !isRefusable
-        ? this.#streams.linkMessage(slot, payload, tail, isDense)
+        ? this.#streams.linkMessage(slot, payload, tail, isDense, isAwaited)
         : undefined;
     // Encode now, because the caller may reuse the payload. With `link` that can wait: linkMessage() has made a copy.
     const message = link ? undefined : encode();
