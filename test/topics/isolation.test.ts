@@ -335,7 +335,7 @@ it('members that leave at once are not reported as dead', LONG_SWEEP, async () =
 
 describe('a delegate whose streams reach only the sender', () => {
   /** Lets each receiver in turn be that delegate. */
-  async function broadcastPastEach(members, bytes, count, ack) {
+  async function broadcastPastEach(members, bytes, count, ack, { pauseMs = 20, p99Ms = 500 } = {}) {
     const warned = [];
     for (const victim of range(members - 1)) {
       const { sim, clusters, warnings } = await scene(members, PLAIN);
@@ -346,7 +346,7 @@ describe('a delegate whose streams reach only the sender', () => {
       );
       for (const i of range(count)) {
         void sender.broadcast(stamped(sim, i, bytes), { topic: 't', ack });
-        await sim.runAsync(50);
+        await sim.runAsync(pauseMs);
       }
       await sim.runAsync(15_000);
       for (const { ids, gaps } of heard.toSpliced(victim, 1)) {
@@ -356,7 +356,7 @@ describe('a delegate whose streams reach only the sender', () => {
         .toSpliced(victim, 1)
         .flatMap((one) => one.lateMs)
         .sort((a, b) => a - b);
-      expect(lateMs[Math.floor(0.99 * lateMs.length)]).toBeLessThan(500);
+      expect(lateMs[Math.floor(0.99 * lateMs.length)]).toBeLessThan(p99Ms);
       warned.push(...warnings[victim + 1]);
     }
     return warned;
@@ -371,8 +371,15 @@ describe('a delegate whose streams reach only the sender', () => {
     [6, 4000, 100, true],
     [8, 16_000, 60, true],
     [8, 16_000, 60, false],
-    [8, 100_000, 20, true],
   ])('delays nobody else among %i members: %i B, %i times, ack %s', LONG, async (...input) => {
     await broadcastPastEach(...input);
+  });
+
+  // The faster burst ends before the delegate is found out, so its p99 is the delay of that discovery.
+  it.each([
+    { pauseMs: 50, p99Ms: 500 },
+    { pauseMs: 20, p99Ms: 600 },
+  ])('makes nobody else miss a broadcast of 100 kB (%j)', LONG, async (limits) => {
+    await broadcastPastEach(8, 100_000, 20, true, limits);
   });
 });
