@@ -27,10 +27,11 @@ async function serve(server, isWatched = true) {
   return { cluster, port: server.address().port, warnings };
 }
 
+// Node 22 and 24 reuse no connection for a request with its own TLS callbacks, so an agent has them instead.
 const post = (module, options) =>
   new Promise((resolve, reject) =>
     module
-      .request({ host, method: 'POST', ...CLIENT_TLS, ...options }, resolve)
+      .request({ host, method: 'POST', ...(!options.agent && CLIENT_TLS), ...options }, resolve)
       .on('error', reject)
       .end('x'),
   );
@@ -48,7 +49,7 @@ describe.concurrent.each([
     const server = create((request, response) => text(request).then((body) => response.end(body)));
     const { cluster, port } = await serve(server, isWatched);
     const unused = net.connect(port, host).resume();
-    const agents = Array.from({ length: 9 }, () => new module.Agent({ keepAlive: true }));
+    const agents = Array.from({ length: 9 }, () => new module.Agent({ keepAlive: true, ...CLIENT_TLS }));
     await Promise.all(agents.map((agent) => post(module, { port, agent }).then(text)));
     const clients = agents.slice(1).map(async (agent) => {
       for (let isKept = true; isKept; ) {
