@@ -27,10 +27,16 @@ export function dataArgument(field: string, data: unknown): Uint8Array {
 
 export function topicArgument(topic: unknown): string {
   // Most topics are ASCII, and need no encoding for this check.
-  if (typeof topic === 'string' && topic.length <= TOPIC_BYTES_MAX && /^[ -~]+$/.test(topic)) return topic;
+  if (typeof topic === 'string' && topic.length <= TOPIC_BYTES_MAX && isAscii(topic)) return topic;
   const isText = typeof topic === 'string' && topic !== '' && textOf(bytesOf(topic)) === topic;
   if (isText && bytesOf(topic).length <= TOPIC_BYTES_MAX) return topic;
   throw invalidArgument(invalidValue('topic', topic, `a text of 1 to ${TOPIC_BYTES_MAX} bytes`));
+}
+
+/** False for ''. This runs for each message, and a regular expression takes several times as long. */
+function isAscii(text: string): boolean {
+  for (let i = 0; i < text.length; i++) if (text.charCodeAt(i) > 127) return false;
+  return text !== '';
 }
 
 const NO_BYTES = new Uint8Array(0);
