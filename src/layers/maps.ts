@@ -2,7 +2,7 @@ import type { BuiltInKind, BuiltInPort } from '../protocol/built-in.ts';
 import type { Layer, MemberRef } from '../protocol/layer.ts';
 import { bytesEqual } from '../util/bytes.ts';
 import { MAPS_BIT } from '../wire/constants.ts';
-import { mapIdAt, NOTE } from '../wire/map-notes.ts';
+import { isRecords, mapIdAt } from '../wire/map-notes.ts';
 
 export interface MapUnicast {
   /** The receiver's name. '' sends a NOTE.records to all members, through the slice leaders. */
@@ -104,10 +104,6 @@ export class Maps implements Layer {
     else this.#ids.add(id);
     this.#port.setChecksum(id, checksum);
   }
-}
-
-function isRecords(message: Uint8Array): boolean {
-  return message[0] === 0 && message[1] === NOTE.records;
 }
 
 function withHops(note: Uint8Array, hops: number): Uint8Array {

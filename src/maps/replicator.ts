@@ -6,7 +6,7 @@ import { Fifo } from '../util/fifo.ts';
 import { Prng } from '../util/prng.ts';
 import { hmac } from '../wire/crypto.ts';
 import { CHECKSUMS_MAX } from '../wire/digests.ts';
-import { mapIdAt, NOTE } from '../wire/map-notes.ts';
+import { isRecords, mapIdAt, NOTE } from '../wire/map-notes.ts';
 import { DueQueue } from './due-queue.ts';
 import { type MapOptions, type ResolvedMapOptions, resolveMapOptions } from './map-options.ts';
 import { ParkedMaps } from './parked-maps.ts';
@@ -432,7 +432,7 @@ export class Replicator {
   /** Handles a message from a member. */
   receive(nowMs: number, from: string, message: Uint8Array): void {
     const body = message.subarray(2);
-    if (message[0] !== 0 || message[1] !== NOTE.records) this.#options.wake();
+    if (!isRecords(message)) this.#options.wake();
     if (from === '' || message[0] !== 0) this.#receiveForMap(nowMs, from, message);
     else if (message[1] === NOTE.map) this.#receiveForMap(nowMs, from, body);
     else if (message[1] === NOTE.records) this.#receiveForMap(nowMs, from, body.subarray(1), RECORDS);

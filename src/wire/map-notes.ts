@@ -24,3 +24,7 @@ export const NOTE = {
 export function mapIdAt(bytes: Uint8Array, at: number): number {
   return mixBits(hashBytes(HASH_START, bytes, at + 1, Math.min(bytes.length, at + 1 + (bytes[at] ?? 0))));
 }
+
+export function isRecords(message: Uint8Array): boolean {
+  return message[0] === 0 && message[1] === NOTE.records;
+}
