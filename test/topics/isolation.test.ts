@@ -335,10 +335,10 @@ it('members that leave at once are not reported as dead', LONG_SWEEP, async () =
 
 describe('a delegate whose streams reach only the sender', () => {
   /** Lets each receiver in turn be that delegate. */
-  async function broadcastPastEach(members, bytes, count, ack, { pauseMs = 20, p99Ms = 500 } = {}) {
+  async function broadcastPastEach(members, bytes, count, ack, { pauseMs = 20, ...options } = {}) {
     const warned = [];
     for (const victim of range(members - 1)) {
-      const { sim, clusters, warnings } = await scene(members, PLAIN);
+      const { sim, clusters, warnings } = await scene(members, { ...PLAIN, ...options });
       const [sender, ...others] = clusters;
       const heard = others.map((cluster) => listen(sim, cluster, 't'));
       sim.rule(({ kind, from, to }) =>
@@ -356,7 +356,7 @@ describe('a delegate whose streams reach only the sender', () => {
         .toSpliced(victim, 1)
         .flatMap((one) => one.lateMs)
         .sort((a, b) => a - b);
-      expect(lateMs[Math.floor(0.99 * lateMs.length)]).toBeLessThan(p99Ms);
+      expect(lateMs[Math.floor(0.99 * lateMs.length)]).toBeLessThan(500);
       warned.push(...warnings[victim + 1]);
     }
     return warned;
@@ -375,11 +375,24 @@ describe('a delegate whose streams reach only the sender', () => {
     await broadcastPastEach(...input);
   });
 
-  // The faster burst ends before the delegate is found out, so its p99 is the delay of that discovery.
-  it.each([
-    { pauseMs: 50, p99Ms: 500 },
-    { pauseMs: 20, p99Ms: 600 },
-  ])('makes nobody else miss a broadcast of 100 kB (%j)', LONG, async (limits) => {
-    await broadcastPastEach(8, 100_000, 20, true, limits);
+  // A fast burst ends before the delegate is found out, so its p99 is the delay of that discovery.
+  it.each([{ pauseMs: 50 }, { pauseMs: 20 }, { pauseMs: 20, seed: 2 }, { pauseMs: 5, seed: 1 }])(
+    'delays no broadcast of 100 kB to the others (%j)',
+    LONG,
+    async (options) => {
+      await broadcastPastEach(8, 100_000, 20, true, options);
+    },
+  );
+});
+
+it('TCP retransmissions do not multiply the upload of a long broadcast at 100 Mbit/s', LONG, async () => {
+  const network = { bandwidth: 12_500, queueBytes: 2 ** 24 };
+  const { sim, clusters } = await scene(12, { ...PLAIN, seed: 2, profile: 'lan', network });
+  let uploaded = 0;
+  sim.rule(({ kind, from, lengthBytes }, random) => {
+    if (from === 'n0') uploaded += lengthBytes;
+    return kind === 'stream' && random.unit() < 0.01 ? { delayMs: 200 } : undefined;
   });
+  expect((await clusters[0].broadcast(new Uint8Array(6e6))).delivered).toBe(11);
+  expect(uploaded).toBeLessThan(2 * 6e6);
 });

@@ -44,8 +44,12 @@ class Health {
     return this.avoidedUntilMs.silent > NEVER;
   }
 
+  delaysStreams(nowMs: number): boolean {
+    return this.is('slow', nowMs) || this.is('stuck', nowMs);
+  }
+
   mayForward(nowMs: number, isLong: boolean): boolean {
-    return !this.is('silent', nowMs) && !(isLong && (this.is('slow', nowMs) || this.is('stuck', nowMs)));
+    return !this.is('silent', nowMs) && !(isLong && this.delaysStreams(nowMs));
   }
 
   /**

@@ -2,21 +2,21 @@ import { STRAGGLER_MS, stragglerAgeMs } from './forwarder.ts';
 import type { Tally } from './tally.ts';
 
 /** A part that is unconfirmed for this long is polled, ms. So a straggler is found in about half a second. */
-const FIRST_POLL_MS = 50;
+export const FIRST_POLL_MS = 50;
 /** The number of parts that are watched at once. One is too few, because the straggler may be its first delegate. */
 const WATCHED_MAX = 3;
 
 interface Watched {
   readonly sentMs: number;
   dueMs: number;
-  /** True when the last poll has found the part at half of the members or more. */
-  isAtMedian: boolean;
+  /** Who lacked the part at the last poll; undefined until half of the members have it. */
+  lacking: readonly string[] | undefined;
 }
 
 export interface StragglerPollsPort {
   /** Asks all members whether they have the part. Those that lack it count as silent. */
   poll(id: string, timeoutMs: number, finished: (tally: Tally) => void): void;
-  /** These members lack a part that half of the members have. `isOverdue`: that half had it at the previous poll. */
+  /** These members hold up a part that half of the members have. `isOverdue`: that half had it at the previous poll. */
   found(names: readonly string[], isOverdue: boolean): void;
 }
 
@@ -38,7 +38,17 @@ export class StragglerPolls {
 
   watch(sentMs: number, id: string): void {
     if (this.#watched.size < WATCHED_MAX)
-      this.#watched.set(id, { sentMs, dueMs: sentMs + FIRST_POLL_MS, isAtMedian: false });
+      this.#watched.set(id, { sentMs, dueMs: sentMs + FIRST_POLL_MS, lacking: undefined });
+  }
+
+  /** A backup delegate can finish a part before its second poll, but the next parts would wait in the same way. */
+  confirmed(nowMs: number, id: string): void {
+    const part = this.#watched.get(id);
+    if (!part?.lacking || nowMs - part.sentMs < STRAGGLER_MS || nowMs < part.dueMs - STRAGGLER_MS) return;
+    // One late part may be a TCP retransmission, so the member must have lacked another one too.
+    const others = [...this.#watched.values()].flatMap((other) => (other !== part && other.lacking) || []);
+    const names = part.lacking.filter((name) => others.includes(name));
+    this.#port.found(names, true);
   }
 
   unwatch(id: string): void {
@@ -51,11 +61,13 @@ export class StragglerPolls {
       const ageMs = nowMs - part.sentMs;
       part.dueMs = Number.POSITIVE_INFINITY;
       this.#port.poll(id, Math.ceil(Math.max(STRAGGLER_MS, ageMs) / 2), ({ delivered, silent, names }) => {
-        const wasAtMedian = part.isAtMedian;
+        const lacked = part.lacking;
         // `delivered` includes the sender.
-        part.isAtMedian = delivered > 1 && delivered >= silent;
+        part.lacking = delivered > 1 && delivered >= silent ? names : undefined;
         part.dueMs = part.sentMs + stragglerAgeMs(ageMs);
-        if (part.isAtMedian && this.#watched.has(id)) this.#port.found(names, wasAtMedian);
+        if (!part.lacking || !this.#watched.has(id)) return;
+        // If all have the part and its tree still waits, the last ones have got it on another path.
+        this.#port.found(silent === 0 && lacked ? lacked : names, lacked !== undefined);
       });
     }
   }

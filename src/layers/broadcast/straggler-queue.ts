@@ -11,6 +11,11 @@ import { PARTS_MAX, SILENT_MS, StreamWindow } from './windows.ts';
 export const STRAGGLER_BYTES_MAX = MESSAGE_BYTES_MAX;
 /** The same for a message whose sender waits for its report, and so for this member too. */
 export const AWAITED_BYTES_MAX = 16 * MESSAGE_BYTES_MAX;
+/**
+ * A straggler stays out of the trees for at least this long, ms. That we reach it quickly does not show that the
+ * forwarders do, and each return that fails holds up the others.
+ */
+const SEPARATE_MS_MIN = 10_000;
 
 /** Where a part stands in its message, and whether the sender wants that message's report. */
 export interface PartRole {
@@ -26,6 +31,7 @@ export class StragglerQueue {
   readonly #member: MemberRef;
   readonly #parts: ForwarderParts;
   readonly #nowMs: () => number;
+  readonly #sinceMs: number;
   readonly #window = new StreamWindow();
   readonly #waiting = new Fifo<{ readonly part: TreeMessage; readonly done: () => void }>();
   #bytes = 0;
@@ -37,6 +43,7 @@ export class StragglerQueue {
     this.#parts = { ...parts, timeouts: new Timeouts(parts.port.view) };
     this.#member = member;
     this.#nowMs = nowMs;
+    this.#sinceMs = nowMs();
     this.position = parts.port.view.places.positionOf(member.name);
   }
 
@@ -46,7 +53,8 @@ export class StragglerQueue {
 
   /** True when the member has caught up or is gone. */
   get isOver(): boolean {
-    return this.forwarders.size + this.#waiting.size === 0 && (this.#isFastAgain || this.#isGone);
+    const mayReturn = this.#isFastAgain && this.#nowMs() - this.#sinceMs >= SEPARATE_MS_MIN;
+    return this.forwarders.size + this.#waiting.size === 0 && (mayReturn || this.#isGone);
   }
 
   get #isGone(): boolean {

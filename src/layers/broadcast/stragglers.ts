@@ -1,7 +1,7 @@
 import type { MemberRef } from '../../protocol/layer.ts';
 import type { Forwarder, ForwarderParts } from './forwarder.ts';
 import { type OwnMessage, ownMessage, SKIPPED_MAX } from './message.ts';
-import { StragglerPolls, type StragglerPollsPort } from './straggler-polls.ts';
+import { FIRST_POLL_MS, StragglerPolls, type StragglerPollsPort } from './straggler-polls.ts';
 import { type PartRole, StragglerQueue } from './straggler-queue.ts';
 
 export interface StragglersPort extends Pick<StragglerPollsPort, 'poll'> {
@@ -49,6 +49,8 @@ export class Stragglers {
     const avoided = queues.map(({ position }) => position);
     const release = this.#port.sendOnTree({ ...part, avoided, skipped: avoided.length }, () => {
       isOnTree = false;
+      // Each straggler costs us a copy of each part, so this weaker proof counts only while our uplink has room.
+      if (this.#parts.timeouts.handOverMs < FIRST_POLL_MS) this.#polls.confirmed(this.#port.nowMs(), part.id);
       this.#release(part.id);
       countDown();
     });
@@ -72,8 +74,8 @@ export class Stragglers {
     for (const name of names) {
       const member = port.find(name);
       if (!member || member === port.self || this.#queues.has(member) || this.#queues.size >= SKIPPED_MAX) continue;
-      // A slow delegate delays the median itself, so its lateness needs no second proof.
-      if (!isOverdue && !receivers.of(member).is('slow', this.#port.nowMs())) continue;
+      // A slow or stuck delegate has delayed the median itself, so its lateness needs no second proof.
+      if (!isOverdue && !receivers.of(member).delaysStreams(this.#port.nowMs())) continue;
       // A part must cross the link to another zone only once.
       if (port.zones && port.zones.zoneOf(member) !== port.zones.own) continue;
       this.#queues.set(member, new StragglerQueue(this.#parts, member, this.#port.nowMs));
