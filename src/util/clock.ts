@@ -1,3 +1,6 @@
+/** Longest delay of setTimeout. With a longer one it fires at once. */
+export const TIMER_MS_MAX = 2 ** 31 - 1;
+
 /** Time for code that runs on the machine's clock as well as in a simulation. */
 export interface Clock {
   /** Monotonic time in ms, with fractions. Only the difference between two readings is meaningful. */

@@ -90,6 +90,21 @@ describe('work that runs when a shutdown begins', () => {
     ]);
   });
 
+  it.each([
+    [3000, [500, 2500, 3500, 3500], 3500, 3],
+    [0, [500, 2500, 22_500, 42_500], 62_500, 0],
+  ])('a `timeoutMs` of %i applies to all entries together', async (timeoutMs, times, endMs, warned) => {
+    const { sim, clusters, warnings } = await scene(1);
+    const [steps, beganMs] = [[], sim.nowMs];
+    const note = () => steps.push(Math.round(sim.nowMs - beganMs));
+    const close = [2000, 20_000, 20_000, 20_000].map((ms) => () => note() && sleep(sim, 'n0', ms));
+    const error = await clusters[0].shutdown({ delayMs: 500, timeoutMs, close }).catch(({ message }) => message);
+    expect(error).toBe(warned ? 'shutdown: close[1] has not finished within 3000 ms' : undefined);
+    expect(steps).toEqual(times);
+    expect(sim.nowMs - beganMs).toBeLessThan(endMs + 100);
+    expect(warnings[0]).toEqual(Array(warned).fill('HEARSAY_SHUTDOWN'));
+  });
+
   // Guarantee shutdown-2
   it.each([0, 100])('a listener that publishes after %i ms passes on all that it has got', async (ms) => {
     const { sim, clusters, warnings } = await scene(3);

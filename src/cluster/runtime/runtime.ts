@@ -22,6 +22,7 @@ import type { NetTransport } from '../../transport/net-transport.ts';
 import type { StreamConnection, Transport, TransportHandlers } from '../../transport/transport.ts';
 import type { Address } from '../../util/address.ts';
 import { Backoff } from '../../util/backoff.ts';
+import { TIMER_MS_MAX } from '../../util/clock.ts';
 import { HearsayError } from '../../util/errors.ts';
 import { Prng } from '../../util/prng.ts';
 import { addonEnvelope } from '../../wire/addon-envelope.ts';
@@ -61,9 +62,6 @@ const SEEN_POLL_MS = 250;
  * out first.
  */
 const HANDOVER_STALL_MS_MAX = 2000;
-
-/** Longest delay of setTimeout. With a longer one it fires at once. */
-const TIMER_MS_MAX = 2 ** 31 - 1;
 
 /**
  * Starts a RuntimeCore on the machine's clock and sockets. It runs in a worker thread or inline.

@@ -15,10 +15,10 @@ export function connectionsOf(closable: Closable): ServerConnections | undefined
 }
 
 /** Closes one entry of the option `close`. */
-export async function closeEntry(closable: Closable, timeoutMs: number): Promise<void> {
+export async function closeEntry(closable: Closable, leftMs: number): Promise<void> {
   const connections = connectionsOf(closable);
   if (typeof closable === 'function') await closable();
-  else if (connections) await connections.drain(() => callClose(closable), closable instanceof Server, timeoutMs);
+  else if (connections) await connections.drain(() => callClose(closable), closable instanceof Server, leftMs);
   else {
     const closed = callClose(closable);
     // A server of the package `ws` waits for its clients, and does not tell them.

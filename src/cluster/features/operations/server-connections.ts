@@ -47,15 +47,15 @@ export class ServerConnections {
    * Calls `close`, and ends the connections until it has finished. A framework refuses requests once it closes, so
    * unless the server `isBare`, busy connections first get the time for a last request.
    */
-  async drain(close: () => Promise<void>, isBare: boolean, timeoutMs: number): Promise<void> {
+  async drain(close: () => Promise<void>, isBare: boolean, leftMs: number): Promise<void> {
     if (!this.#isHttp) return close();
     const server = this.#server;
     // A listener for 'request' would switch an HTTP/2 server to its compatibility API.
     if (server.listenerCount('request') > 0) server.prependListener('request', this.#onRequest);
     server.prependListener('stream', ({ session }) => session && this.#addSession(session));
     for (const { _httpMessage } of this.#sockets.keys()) if (_httpMessage) endKeepAlive(_httpMessage);
-    if (!isBare && this.#sockets.size > 0)
-      await new Promise((resolve) => setTimeout(resolve, Math.min(QUIET_SWEEPS * SWEEP_MS, timeoutMs / 2 || Infinity)));
+    if (!isBare && leftMs > 0 && this.#sockets.size > 0)
+      await new Promise((resolve) => setTimeout(resolve, Math.min(QUIET_SWEEPS * SWEEP_MS, leftMs / 2)));
 
     // Node's close() calls this method at once (see QUIET_SWEEPS).
     const { closeIdleConnections } = server;

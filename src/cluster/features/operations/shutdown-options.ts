@@ -5,9 +5,6 @@ import { booleanArgument, msArgument, optionsArgument } from '../../input/argume
 import { hasMethods } from '../../input/checks.ts';
 import { invalidValue } from '../../input/describe.ts';
 
-/** Default time for each entry of `close`, ms. */
-const CLOSE_TIMEOUT_MS = 10_000;
-
 /**
  * Something to close: a function, which is awaited, or a server. A server's close() calls back, returns a
  * promise, or is synchronous and has no parameter.
@@ -19,8 +16,8 @@ export interface ShutdownOptions extends Pick<LeaveOptions, 'rejectOnLoss'> {
   /** The servers or functions to close after the node has drained. They are closed in the given order. */
   readonly close?: Closable | readonly Closable[] | undefined;
   /**
-   * The time limit for each entry of `close`, ms; 0 = no limit. Default 10000. The node leaves the cluster even
-   * if the limit is exceeded.
+   * The time limit for all entries of `close` together, ms; 0 = no limit. After it, the remaining entries are started
+   * but not awaited, and the node leaves the cluster. By default, each entry has its own limit of 10 s.
    */
   readonly timeoutMs?: number | undefined;
   /**
@@ -32,7 +29,7 @@ export interface ShutdownOptions extends Pick<LeaveOptions, 'rejectOnLoss'> {
 
 export interface ShutdownPlan {
   readonly closables: readonly Closable[];
-  readonly timeoutMs: number;
+  readonly timeoutMs: number | undefined;
   readonly delayMs: number;
   readonly rejectOnLoss: boolean;
 }
@@ -52,7 +49,7 @@ export function shutdownArguments(options: ShutdownOptions): ShutdownPlan {
   }
   return {
     closables: closables as Closable[],
-    timeoutMs: msArgument('timeoutMs', timeoutMs, CLOSE_TIMEOUT_MS),
+    timeoutMs: timeoutMs === undefined ? undefined : msArgument('timeoutMs', timeoutMs, 0),
     delayMs: msArgument('delayMs', delayMs, 0),
     rejectOnLoss: booleanArgument('rejectOnLoss', rejectOnLoss, false),
   };

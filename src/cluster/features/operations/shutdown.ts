@@ -9,7 +9,7 @@ import { inspect } from 'node:util';
 import { callLayer, type LayerCaller } from '../../../layers/call.ts';
 import type { Registration } from '../../../registry/registration.ts';
 import { listNames } from '../../../topics/flushes.ts';
-import type { Clock } from '../../../util/clock.ts';
+import { type Clock, TIMER_MS_MAX } from '../../../util/clock.ts';
 import { delay, within } from '../../../util/deadline.ts';
 import { HearsayError, type WarningCode } from '../../../util/errors.ts';
 import { systemClock } from '../../bridge/system-clock.ts';
@@ -22,12 +22,12 @@ import type { SendQueue } from '../topics/send-queue.ts';
 import { closeEntry, connectionsOf } from './closables.ts';
 import type { Closable, ShutdownPlan } from './shutdown-options.ts';
 
+/** The time for each entry of `close`, unless `timeoutMs` limits them together, ms. */
+const ENTRY_MS = 10_000;
 /** The time for a server to close after its connections were cut, and for leaves to confirm their last answers, ms. */
 const PARTING_MS = 500;
 /** The time for the readers of stdout and stderr, ms. */
 const OUTPUT_MS = 5000;
-/** Longest delay of setTimeout. */
-const TIMER_MS_MAX = 2 ** 31 - 1;
 
 /** The parts of a node that take part in its end. */
 export interface EndingNode extends LayerCaller {
@@ -65,12 +65,9 @@ export async function shutDown(node: EndingNode, plan: ShutdownPlan): Promise<vo
   await Promise.all(waits.map((wait) => wait?.catch(note)));
 
   // 2. and 3. Each server stops listening, and finishes its requests.
-  let isLate = false;
+  const close = closer(node, timeoutMs, note);
   for (const [i, closable] of closables.entries()) {
-    if (!(await close(node, closable, `close[${i}]`, timeoutMs, note)) && !isLate) {
-      isLate = true;
-      note(new HearsayError('ERR_TIMEOUT', `shutdown: close[${i}] has not finished within ${timeoutMs} ms`));
-    }
+    await close(closable, `close[${i}]`);
     // Shards that nobody has taken end after the requests that call them, and before the pool of their store.
     if (i === lastServer) await node.shards.drain()?.catch(note);
   }
@@ -121,23 +118,32 @@ export async function exit(end: () => void): Promise<void> {
   end();
 }
 
-/** Resolves with false when the entry has not finished in time. */
-async function close(
-  node: EndingNode,
-  closable: Closable,
-  entry: string,
-  timeoutMs: number,
-  note: (error: unknown) => void,
-): Promise<boolean> {
-  const closed = closeEntry(closable, timeoutMs).catch((error: unknown) => {
-    node.warn('HEARSAY_SHUTDOWN', { entry }, `${entry} has failed: ${inspect(error)}`);
-    note(error);
-  });
-  if (await within(node.clock, timeoutMs, closed)) return true;
-  const cut = connectionsOf(closable)?.cut();
-  node.warn('HEARSAY_SHUTDOWN', { entry }, `${entry} is given up after ${timeoutMs} ms${cut ? `, with ${cut}` : ''}`);
-  if (cut !== undefined) await within(node.clock, PARTING_MS, closed);
-  return false;
+/** Returns a function that closes one entry. Its calls share `timeoutMs`, and the time between them does not count. */
+function closer(node: EndingNode, timeoutMs: number | undefined, note: (error: unknown) => void) {
+  const { clock } = node;
+  const limitMs = timeoutMs ?? ENTRY_MS;
+  let leftMs = limitMs || TIMER_MS_MAX;
+  let isLate = false;
+  return async (closable: Closable, entry: string): Promise<void> => {
+    const warn = (what: string): void => node.warn('HEARSAY_SHUTDOWN', { entry }, `${entry} ${what}`);
+    const beganMs = clock.now();
+    const closed = closeEntry(closable, leftMs).catch((error: unknown) => {
+      warn(`has failed: ${inspect(error)}`);
+      note(error);
+    });
+    if (leftMs === 0) return warn('is started but not awaited, because `timeoutMs` has passed');
+    const restMs = (): number => Math.max(1, leftMs - (clock.now() - beganMs));
+    if (await within(clock, limitMs && restMs(), closed)) {
+      if (timeoutMs) leftMs = restMs();
+      return;
+    }
+    const cut = connectionsOf(closable)?.cut();
+    warn(`is given up after ${limitMs} ms${cut ? `, with ${cut}` : ''}`);
+    if (timeoutMs) leftMs = 0;
+    else if (cut !== undefined) await within(clock, PARTING_MS, closed);
+    if (!isLate) note(new HearsayError('ERR_TIMEOUT', `shutdown: ${entry} has not finished within ${limitMs} ms`));
+    isLate = true;
+  };
 }
 
 async function flush({ clock, pubSub, calls, sendQueue, warn }: EndingNode, timeoutMs: number): Promise<void> {

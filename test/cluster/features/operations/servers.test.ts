@@ -9,6 +9,7 @@ import tls from 'node:tls';
 import { Cluster } from 'hearsay';
 import { describe, expect, test } from 'vitest';
 import { WebSocket, WebSocketServer } from 'ws';
+import { LONG } from '../../../helpers/long.ts';
 
 // A pre-shared key needs no certificate.
 const psk = Buffer.alloc(32, 1);
@@ -107,18 +108,41 @@ test.concurrent.each([false, true])(
   },
 );
 
-test.concurrent('at the deadline an event stream ends, a download breaks, and the next entries run in turn', async () => {
+async function serveEndlessResponses() {
   const server = http.createServer(({ url }, response) =>
     response.writeHead(200, { 'content-type': url === '/file' ? 'text/plain' : 'text/event-stream' }).write('x'),
   );
   const { cluster, port, warnings } = await serve(server);
   const responses = [await post(http, { port, path: '/events?token=1' }), await post(http, { port, path: '/file' })];
   const bodies = Promise.all(responses.map((response) => text(response).catch(({ code }) => code)));
+  return { server, cluster, warnings, bodies };
+}
+
+test.concurrent('at the deadline an event stream ends, a download breaks, and the next entries run in turn', {
+  ...LONG,
+  timeout: 60_000,
+}, async () => {
+  const { server, cluster, warnings, bodies } = await serveEndlessResponses();
   const steps = [];
   const close = [server, async () => steps.push(await bodies), () => steps.push('pool')];
-  await expect(cluster.shutdown({ close, timeoutMs: 500 })).rejects.toMatchObject({ code: 'ERR_TIMEOUT' });
+  await expect(cluster.shutdown({ close })).rejects.toMatchObject({ code: 'ERR_TIMEOUT' });
   expect(steps).toEqual([['x', 'ECONNRESET'], 'pool']);
-  expect(warnings).toEqual(['close[0] is given up after 500 ms, with 2 open connections: POST /events, POST /file']);
+  expect(warnings).toEqual(['close[0] is given up after 10000 ms, with 2 open connections: POST /events, POST /file']);
+});
+
+test.concurrent('after `timeoutMs` the responses end, and the other entries are started in order and named', async () => {
+  const { server, cluster, warnings, bodies } = await serveEndlessResponses();
+  const steps = [];
+  const framework = { server, close: (_done) => steps.push('framework') };
+  const close = [server, framework, () => steps.push('pool')];
+  await expect(cluster.shutdown({ close, timeoutMs: 500 })).rejects.toMatchObject({ code: 'ERR_TIMEOUT' });
+  expect(steps).toEqual(['framework', 'pool']);
+  expect(await bodies).toEqual(['x', 'ECONNRESET']);
+  expect(warnings).toEqual([
+    'close[0] is given up after 500 ms, with 2 open connections: POST /events, POST /file',
+    'close[1] is started but not awaited, because `timeoutMs` has passed',
+    'close[2] is started but not awaited, because `timeoutMs` has passed',
+  ]);
 });
 
 test.concurrent('a synchronous close() is not waited for, and one that takes its callback indirectly is', async () => {
