@@ -5,7 +5,7 @@ import { randomInt } from 'node:crypto';
 import { mkdirSync, mkdtempSync, rmSync, symlinkSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { join, resolve } from 'node:path';
-import { Command } from 'commander';
+import { Command, Option } from 'commander';
 import { Piscina } from 'piscina';
 import { integer } from '../../src/cli/options.ts';
 import type { TrialSubject } from '../../src/cli/swarm.ts';
@@ -24,13 +24,22 @@ const THREADS = availableParallelism();
 const options = new Command('make search')
   .option('--minutes <count>', 'start trials for this long', integer(1, 100_000), 10)
   .option('--cpu-minutes <count>', 'start trials until they have taken this much CPU time instead', integer(1, 100_000))
+  .addOption(new Option('--only <kinds...>', 'search only these kinds').choices(Object.keys(KINDS)))
+  .option('--lacking', 'search a kind only until it has the seeds for a release')
   .option('--no-record', 'change no tracked file')
   .option('--counts', 'only print the recorded counts, and exit with 1 if a release needs more')
   .parse()
-  .opts<{ minutes: number; cpuMinutes?: number; record: boolean; counts?: true }>();
+  .opts<{
+    minutes: number;
+    cpuMinutes?: number;
+    only?: TrialSubject[];
+    lacking?: true;
+    record: boolean;
+    counts?: true;
+  }>();
 
 const [commit] = git('rev-parse', '--short', 'HEAD') as [string];
-const tallies = (Object.keys(KINDS) as TrialSubject[]).map((kind) => ({
+const tallies = (options.only ?? (Object.keys(KINDS) as TrialSubject[])).map((kind) => ({
   kind,
   earlier: passedSeeds(kind, commit),
   passed: 0,
@@ -39,6 +48,7 @@ const tallies = (Object.keys(KINDS) as TrialSubject[]).map((kind) => ({
 }));
 type Tally = (typeof tallies)[number];
 const isLacking = ({ kind, earlier, passed }: Tally): boolean => earlier + passed < KINDS[kind].needed;
+const isOpen = (tally: Tally): boolean => tally.failed < FAILURES_MAX && (!options.lacking || isLacking(tally));
 const cpuMs = (): number => process.cpuUsage().user / 1000;
 
 function buildCopy(): string {
@@ -85,7 +95,7 @@ async function search(): Promise<void> {
   const endMs = clock() + (options.cpuMinutes ?? options.minutes) * 60_000;
   const work = async (): Promise<void> => {
     while (clock() < endMs && !isInterrupted) {
-      const [next] = tallies.filter(({ failed }) => failed < FAILURES_MAX).sort((a, b) => a.weightedMs - b.weightedMs);
+      const [next] = tallies.filter(isOpen).sort((a, b) => a.weightedMs - b.weightedMs);
       if (!next) return;
       await tryNewSeed(pool, next);
     }
