@@ -85,23 +85,23 @@ async function until(isDone: () => boolean): Promise<void> {
 
 const open = await (contender === 'redis' ? redis() : hearsay());
 let map: Shared;
-let delaysMs: number[] = [];
+let written = 0;
+const delaysMs: number[] = [];
 
 const commands = {
   async open(name: string, isTimed: boolean): Promise<number> {
     const from = now();
-    delaysMs = [];
     map = await open(name, isTimed ? (start) => delaysMs.push(now() - Number(start)) : undefined);
     return now() - from;
   },
   async write(perSecond: number, bytes: number, count: number): Promise<void> {
     for (let sent = 0, from = now(); sent < count; await sleep(perSecond <= 100 ? 5 : 1))
-      while (sent < Math.min(count, ((now() - from) * perSecond) / 1000))
-        map.set(keyOf(sent++, index), now().toFixed(3).padEnd(bytes));
+      for (; sent < Math.min(count, ((now() - from) * perSecond) / 1000); sent++)
+        map.set(keyOf(written++, index), now().toFixed(3).padEnd(bytes));
   },
   async delays(count: number): Promise<number[]> {
     await until(() => delaysMs.length >= count);
-    return delaysMs;
+    return delaysMs.splice(0);
   },
   async fill(count: number): Promise<void> {
     for (let i = 0; i < count; i++) {

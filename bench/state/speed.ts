@@ -10,24 +10,42 @@ import { freePort } from '../../scripts/programs.mjs';
 import { cpuUsOf } from '../cpu-time.ts';
 import { children, startServer } from '../servers.ts';
 import { sized } from '../size.ts';
-import { quantile } from '../statistics.ts';
+import { median, quantile } from '../statistics.ts';
 import type { Commands } from './speed-process.ts';
 
 const KEYS = sized(100_000, 1000);
-const WRITE_SECONDS = sized(3, 0.05);
+const WRITE_SECONDS = sized(2, 0.05);
+const ROUNDS = sized(3, 1);
 const SETTLE_MS = sized(500, 10);
 /** The highest ratios to Redis. `growth` compares hearsay with itself at a tenth of the keys. */
 const LIMIT = { p50: 5, cpu: 2.5, fill: 1, replica: 2, getJson: 2, growth: 2 } as const;
 
+/** Something of hearsay, and the same of the baseline. */
+type Pair<T> = readonly [ours: T, theirs: T];
+
 interface Row {
   readonly title: string;
-  readonly values: readonly number[];
+  readonly values: Pair<readonly number[]>;
   /** For each value, the highest ratio to that of Redis. */
   readonly limits?: readonly number[];
   /** The highest ratio of the second value to the first. */
   readonly growthMax?: number;
 }
 type Processes = [ChildProcess, ChildProcess, ChildProcess, ...ChildProcess[]];
+
+interface Contender {
+  readonly name: string;
+  readonly port: number;
+  readonly servers: readonly ChildProcess[];
+  readonly all: ChildProcess[];
+}
+
+/** The first `writers` processes write, and all others listen. */
+interface Load {
+  readonly writers: number;
+  readonly perSecond: number;
+  readonly bytes: number;
+}
 
 const { only, build, write } = new Command('make map-speed')
   .addOption(new Option('--only <part>', 'run one part').choices(['steady', 'large', 'twelve']).conflicts('write'))
@@ -45,18 +63,20 @@ async function ask<Name extends keyof Commands>(
   return (await once(child, 'message'))[0][0];
 }
 
-/** The first `writers` processes write, and all others listen. Returns p50 and p99 in ms, and the CPU time in us. */
-async function steady(
-  all: Processes,
-  writers: number,
-  perSecond: number,
-  bytes: number,
-  seconds = WRITE_SECONDS,
+/** The contenders take turns, so that noise hits both alike. */
+async function inTurn<T>(run: (contender: Contender) => Promise<T>): Promise<Pair<T>> {
+  return [await run(contenders[0]), await run(contenders[1])];
+}
+
+/** Returns p50 and p99 in ms, and the CPU time in us. */
+async function round(
+  { all, servers }: Contender,
+  { writers, perSecond, bytes }: Load,
+  seconds: number,
 ): Promise<number[]> {
   const count = Math.ceil(seconds * perSecond);
   const expected = (i: number): number => count * (writers - Number(i < writers));
-  const cpuUs = (): number => cpuUsOf([...children].map(({ pid }) => pid as number));
-  for (const [i, child] of all.entries()) await ask(child, 'open', `${writers}-${perSecond}-${bytes}`, expected(i) > 0);
+  const cpuUs = (): number => cpuUsOf([...all, ...servers].map(({ pid }) => pid as number));
   await sleep(SETTLE_MS);
   const beforeUs = cpuUs();
   await Promise.all(all.slice(0, writers).map((child) => ask(child, 'write', perSecond, bytes, count)));
@@ -65,29 +85,50 @@ async function steady(
   return [quantile(delays, 0.5), quantile(delays, 0.99), usedUs / count / writers];
 }
 
-async function oneWriter(all: Processes): Promise<Row[]> {
+/**
+ * Opens the map for the next rounds. V8 needs some thousand writes to compile their path, as in any running service,
+ * and discards much of that code when a further map is opened.
+ */
+async function warmUp(load: Load): Promise<void> {
+  await inTurn(async (contender) => {
+    for (const [i, child] of contender.all.entries())
+      await ask(child, 'open', `${load.writers}-${load.bytes}`, i > 0 || load.writers > 1);
+    await round(contender, load, 3 * WRITE_SECONDS);
+  });
+}
+
+/** The medians of the first `length` figures of round(). */
+async function steady(load: Load, length = 3): Promise<Pair<number[]>> {
+  const rounds: Pair<number[]>[] = [];
+  while (rounds.length < ROUNDS) rounds.push(await inTurn((contender) => round(contender, load, WRITE_SECONDS)));
+  const medians = (side: 0 | 1): number[] =>
+    Array.from({ length }, (_, i) => median(rounds.map((pair) => pair[side][i] as number)));
+  return [medians(0), medians(1)];
+}
+
+async function oneWriter(): Promise<Row[]> {
   const rows: Row[] = [];
-  const warmed = new Set<number>();
-  for (const [perSecond, bytes] of [
-    [20, 100],
-    [1000, 100],
-    [10_000, 100],
-    [200, 4000],
+  for (const [bytes, ...rates] of [
+    [100, 20, 1000, 10_000],
+    [4000, 200],
   ] as const) {
-    // V8 needs some thousand writes of a size to compile their path, as in any running service.
-    if (!warmed.has(bytes)) await steady(all, 1, 2000, bytes, 2 * WRITE_SECONDS);
-    warmed.add(bytes);
-    // At 20 writes a second, the CPU time is a few ticks of the kernel's accounting.
-    const values = (await steady(all, 1, perSecond, bytes)).slice(0, perSecond > 20 ? 3 : 2);
-    const limits = [LIMIT.p50, Number.POSITIVE_INFINITY, LIMIT.cpu];
-    rows.push({ title: `${shown(perSecond)} writes/s of ${shown(bytes)} B`, values, limits });
+    await warmUp({ writers: 1, perSecond: 2000, bytes });
+    for (const perSecond of rates)
+      rows.push({
+        title: `${shown(perSecond)} writes/s of ${shown(bytes)} B`,
+        // At 20 writes a second, the CPU time is a few ticks of the kernel's accounting.
+        values: await steady({ writers: 1, perSecond, bytes }, perSecond > 20 ? 3 : 2),
+        limits: [LIMIT.p50, Number.POSITIVE_INFINITY, LIMIT.cpu],
+      });
   }
   return rows;
 }
 
-async function allWrite(all: Processes): Promise<Row[]> {
-  await steady(all, all.length, 150, 100, 3 * WRITE_SECONDS);
-  return [{ title: `${all.length} processes, each 100 writes/s`, values: await steady(all, all.length, 100, 100) }];
+async function allWrite(writers: number): Promise<Row[]> {
+  await warmUp({ writers, perSecond: 150, bytes: 100 });
+  return [
+    { title: `${writers} processes, each 100 writes/s`, values: await steady({ writers, perSecond: 100, bytes: 100 }) },
+  ];
 }
 
 async function filled([writer, reader, late]: Processes, keys: number) {
@@ -105,61 +146,70 @@ async function filled([writer, reader, late]: Processes, keys: number) {
   return { fillMs, replicaMs: performance.now() - openedMs, ...(await ask(reader, 'reads', keys)) };
 }
 
-async function largeMap(all: Processes): Promise<Row[]> {
-  const [small, large] = [await filled(all, KEYS / 10), await filled(all, KEYS)];
+async function largeMap(): Promise<Row[]> {
+  const small = await inTurn(({ all }) => filled(all as Processes, KEYS / 10));
+  const large = await inTurn(({ all }) => filled(all as Processes, KEYS));
+  type Figure = keyof (typeof large)[0];
+  const of = (...figures: Figure[]): Row['values'] => [
+    figures.map((one) => large[0][one]),
+    figures.map((one) => large[1][one]),
+  ];
+  const growthOf = (one: Figure): Row['values'] => [
+    [small[0][one], large[0][one]],
+    [small[1][one], large[1][one]],
+  ];
   const sizes = `${shown(KEYS / 10)} / ${shown(KEYS)} keys, µs`;
   return [
-    { title: `${shown(KEYS)} writes arrive, ms`, values: [large.fillMs], limits: [LIMIT.fill] },
-    { title: 'a new replica has them, ms', values: [large.replicaMs], limits: [LIMIT.replica] },
-    {
-      title: '`getJson()` / `has()` of 1,000 of them, µs',
-      values: [large.getJson, large.has],
-      limits: [LIMIT.getJson],
-    },
-    { title: `\`size\` at ${sizes}`, values: [small.size, large.size], growthMax: LIMIT.growth },
-    { title: `ten keys by prefix at ${sizes}`, values: [small.prefix, large.prefix], growthMax: LIMIT.growth },
+    { title: `${shown(KEYS)} writes arrive, ms`, values: of('fillMs'), limits: [LIMIT.fill] },
+    { title: 'a new replica has them, ms', values: of('replicaMs'), limits: [LIMIT.replica] },
+    { title: '`getJson()` / `has()` of 1,000 of them, µs', values: of('getJson', 'has'), limits: [LIMIT.getJson] },
+    { title: `\`size\` at ${sizes}`, values: growthOf('size'), growthMax: LIMIT.growth },
+    { title: `ten keys by prefix at ${sizes}`, values: growthOf('prefix'), growthMax: LIMIT.growth },
   ];
 }
 
-async function measure(contender: string, port: number): Promise<Row[]> {
-  const all: ChildProcess[] = [];
-  const rows: Row[] = [];
-  for (const [name, count, part] of [
-    ['steady', 3, oneWriter],
-    ['large', 3, largeMap],
-    ['twelve', sized(12, 3), allWrite],
-  ] as const) {
-    if (only && only !== name) continue;
-    while (all.length < count) {
-      const args = [contender, `${all.length}`, `127.0.0.1:${port}`, build];
-      const child = fork(new URL('speed-process.ts', import.meta.url), args);
-      children.add(child.once('exit', (code) => code && process.exit(code)));
-      all.push(child);
-      await once(child, 'message');
-    }
-    rows.push(...(await part(all as Processes)));
+async function grow({ name, port, all }: Contender, count: number): Promise<void> {
+  while (all.length < count) {
+    const child = fork(new URL('speed-process.ts', import.meta.url), [
+      name,
+      `${all.length}`,
+      `127.0.0.1:${port}`,
+      build,
+    ]);
+    children.add(child.once('exit', (code) => code && process.exit(code)));
+    all.push(child);
+    await once(child, 'message');
   }
-  for (const child of all) {
-    children.delete(child);
-    child.disconnect();
-  }
-  return rows;
 }
 
 const port = await freePort();
 const version = await startServer('redis-server', ['--bind', '127.0.0.1', '--port', `${port}`, '--save', ''], 'stdout');
-const [ours, theirs] = [await measure('hearsay', await freePort()), await measure('redis', port)];
+const contenders: Pair<Contender> = [
+  { name: 'hearsay', port: await freePort(), servers: [], all: [] },
+  { name: 'redis', port, servers: [...children], all: [] },
+];
+const rows: Row[] = [];
+for (const [name, count, part] of [
+  ['steady', 3, oneWriter],
+  ['large', 3, largeMap],
+  ['twelve', sized(12, 3), allWrite],
+] as const) {
+  if (only && only !== name) continue;
+  await inTurn((contender) => grow(contender, count));
+  rows.push(...(await part(count)));
+}
+
 const lines = [`| | hearsay | Redis ${version}, ioredis | ratio |`, '|---|--:|--:|--:|'];
 const missed: string[] = [];
-for (const [row, { title, values, limits = [], growthMax }] of ours.entries()) {
-  const others = (theirs[row] as Row).values;
+for (const { title, values: pair, limits = [], growthMax } of rows) {
+  const [values, others] = pair;
   const ratios = growthMax ? [] : values.map((value, i) => value / (others[i] as number));
   lines.push(`| ${title} | ${[values, others, ratios].map((list) => list.map(shown).join(' / ')).join(' | ')} |`);
   const [first = 0, second = 0] = values;
   if (growthMax ? second > growthMax * first : ratios.some((ratio, i) => ratio > (limits[i] ?? ratio)))
     missed.push(title);
 }
-lines.push('', methodLine('make map-speed'));
+lines.push('', `Rows of writes are medians of ${ROUNDS} alternating rounds. ${methodLine('make map-speed')}`);
 console.log(`${lines.join('\n')}\nmissed: ${missed.join('; ') || 'nothing'}`);
 if (write) writeBetween('docs/performance.md', 'map-speed', lines);
 process.exit(sized(Math.min(1, missed.length), 0));
