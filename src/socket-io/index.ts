@@ -10,8 +10,8 @@ export interface AdapterOptions {
   /** Servers with the same topic share their rooms. Default 'socket.io'. */
   readonly topic?: string | undefined;
   /**
-   * 'publish' sends each event at once, and only to members with a server. With 'broadcast', the default, a paused
-   * server also gets the events of the last 5 s when it resumes. Servers with either setting work together.
+   * 'publish' sends each event at once, and only to members with a server. 'broadcast', the default, sends it to
+   * all members. Servers with either setting work together.
    */
   readonly via?: 'broadcast' | 'publish' | undefined;
   /** Receives the warning HEARSAY_SOCKET_IO. Default: the warning is emitted as a process warning. */

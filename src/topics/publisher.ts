@@ -34,7 +34,7 @@ export class Publisher implements RemoteHost {
   readonly port: TopicsPort;
   readonly budget: SharedBudget;
   readonly routes = new TopicIndex<Outlet>();
-  readonly recent = new RecentTopics();
+  readonly recent = new RecentTopics(this.routes);
   readonly flushes = new Flushes();
   readonly notices: GapNotices;
   /** The last batch that has begun. */
@@ -91,8 +91,7 @@ export class Publisher implements RemoteHost {
       this.port.afterTask(this.#endTask);
     }
     this.#batch ??= { serial: ++this.serial, atMs: this.port.clock.now() };
-    this.recent.note(topic, this.#batch);
-    const subscribers = this.routes.match(topic);
+    const subscribers = this.recent.note(topic, this.#batch);
     if (subscribers.length > 0 || this.#takingEverything.size > 0 || isForSelf) {
       if (bytes > this.#buffer.length) this.#buffer = new Uint8Array(bytes);
       const start = this.#end;

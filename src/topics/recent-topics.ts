@@ -1,3 +1,4 @@
+import type { TopicIndex } from './topic-index.ts';
 import type { Loss } from './wire.ts';
 
 /** Between this many topics and twice as many are remembered. */
@@ -14,29 +15,48 @@ export interface Batch {
 /** The last batch of each topic. The topic '' stands for all that were forgotten. */
 export type LastBatches = ReadonlyMap<string, Batch>;
 
-/** Remembers when each topic was last published, so that a gap can name the topics that it concerns. */
-export class RecentTopics {
-  #young = new Map<string, Batch>();
-  #old = new Map<string, Batch>();
+interface Entry<T> {
+  batch: Batch;
+  readonly subscribers: readonly T[];
+  readonly version: number;
+}
+
+/**
+ * Remembers when each topic was last published, so that a gap can name the topics that it concerns. An entry also
+ * caches the topic's subscribers, so that a message needs one lookup for both.
+ */
+export class RecentTopics<T = unknown> {
+  readonly #routes: TopicIndex<T>;
+  #young = new Map<string, Entry<T>>();
+  #old = new Map<string, Entry<T>>();
   #oldEnd: Batch | undefined;
-  #lastTopic = '';
-  #lastBatch: Batch | undefined;
   #snapshot: LastBatches | undefined;
 
-  note(topic: string, batch: Batch): void {
-    if (batch === this.#lastBatch && topic === this.#lastTopic) return;
-    this.#lastTopic = topic;
-    this.#lastBatch = batch;
+  constructor(routes: TopicIndex<T>) {
+    this.#routes = routes;
+  }
+
+  /** Returns the topic's subscribers. */
+  note(topic: string, batch: Batch): readonly T[] {
+    const { version } = this.#routes;
+    const entry = this.#young.get(topic);
     this.#snapshot = undefined;
-    if (this.#young.set(topic, batch).size < GENERATION) return;
-    this.#old = this.#oldEnd ? this.#young.set('', this.#oldEnd) : this.#young;
-    this.#oldEnd = batch;
-    this.#young = new Map();
+    if (entry?.version === version) {
+      entry.batch = batch;
+      return entry.subscribers;
+    }
+    const subscribers = this.#routes.match(topic);
+    if (this.#young.set(topic, { batch, subscribers, version }).size >= GENERATION) {
+      this.#old = this.#oldEnd ? this.#young.set('', { batch: this.#oldEnd, subscribers: [], version }) : this.#young;
+      this.#oldEnd = batch;
+      this.#young = new Map();
+    }
+    return subscribers;
   }
 
   /** A copy that later messages do not change. */
   get snapshot(): LastBatches {
-    this.#snapshot ??= new Map([...this.#old, ...this.#young]);
+    this.#snapshot ??= new Map([...this.#old, ...this.#young].map(([topic, { batch }]) => [topic, batch]));
     return this.#snapshot;
   }
 }

@@ -29,6 +29,8 @@ export class TopicIndex<T> {
   /** The number of topics and prefixes. */
   size = 0;
   items = 0;
+  /** Results of match() hold until this changes. */
+  version = 0;
 
   has(topic: string, isPrefix: boolean): boolean {
     return this.#tableOf(topic, isPrefix)?.has(topic) === true;
@@ -48,6 +50,7 @@ export class TopicIndex<T> {
     const items = Array.isArray(entry) ? new Set(entry) : entry?.items;
     table.set(topic, items ? { items: items.add(item), list: undefined } : [item]);
     this.items++;
+    this.version++;
     if (!entry) this.size++;
     return !entry;
   }
@@ -58,6 +61,7 @@ export class TopicIndex<T> {
     const entry = table?.get(topic);
     if (!table || !entry || !(Array.isArray(entry) ? entry[0] === item : entry.items.delete(item))) return false;
     this.items--;
+    this.version++;
     if (!Array.isArray(entry) && entry.items.size > 0) {
       entry.list = undefined;
       return false;

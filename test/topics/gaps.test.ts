@@ -3,6 +3,7 @@ import { TopicCounters } from '../../src/cluster/features/topics/topic-counters.
 import { Subscriptions } from '../../src/cluster/features/topics/topics.ts';
 import { encodeFrame } from '../../src/layers/topics/frame.ts';
 import { lossesSince, RecentTopics } from '../../src/topics/recent-topics.ts';
+import { TopicIndex } from '../../src/topics/topic-index.ts';
 import { encodeLosses, parseLosses, parseRelay } from '../../src/topics/wire.ts';
 import { LONG } from '../helpers/long.ts';
 import { dropTcp, listen, publishSteadily, range, scene, stamped } from './scene.ts';
@@ -114,7 +115,7 @@ it('a listener that throws affects no other, at a member and at a leaf', () => {
 });
 
 it('topics that a publisher has forgotten, and a malformed list of losses, stand for any topic', () => {
-  const recent = new RecentTopics();
+  const recent = new RecentTopics(new TopicIndex());
   for (const serial of range(5000)) recent.note(`t${serial}`, { serial, atMs: serial });
   const [few, many] = [4999, 1].map((serial) => lossesSince(recent.snapshot, serial, 5000));
   expect([few, many.some(({ topic }) => topic === '')]).toEqual([[{ topic: 't4999', ageMs: 1 }], true]);

@@ -19,10 +19,10 @@ export class ListenerCalls {
   each<T, A>(items: readonly T[], run: (item: T, argument: A) => unknown, argument: A): void {
     let errors: unknown[] | undefined;
     this.isCalling = true;
-    for (const item of items) {
+    for (let i = 0; i < items.length; i++) {
       try {
         this.#isExempt = false;
-        const result = run(item, argument);
+        const result = run(items[i] as T, argument);
         if (result instanceof Promise && result !== SENT && !this.#isExempt) this.#keep(result);
       } catch (error) {
         errors ??= [];
