@@ -146,7 +146,7 @@ export class Calls {
     };
     const request = new Request(service, body, finish, tail);
     // The limit does not apply to the services from `shardControl` up, which carry shard handoffs and probes. These
-    // must get through even when ordinary calls have filled the queue.
+    // must get through even when ordinary calls have filled the queue. Pushes of maps have their own window.
     const isFull = !this.#queued.allows(to, 0) && service < SERVICE.shardControl;
     const why = this.#ending ?? (isFull ? 'too many requests wait' : this.#route(to, request));
     if (why !== undefined) this.#host.clock.soon(() => request.fail(why));

@@ -14,6 +14,9 @@ import { Fifo } from '../util/fifo.ts';
  *   1 requests   request: requestKind u8, as in an envelope | data
  *                reply:   outcome u8 | answer
  *   2 calls, 3 control: src/shards/messages.ts
+ *   5 topics     src/topics/wire.ts
+ *   6 pushes     request: u8 (1 if the reply is awaited, else 0) | a NOTE.records
+ *                reply:   empty
  */
 export const FRAME = {
   request: 0,

@@ -1,8 +1,6 @@
 import { FRAME } from './frames.ts';
 import type { LinkCommand, LinkEvent } from './link-port.ts';
-
-/** A first request of this service turns a link into a topic link (src/topics). It follows the values of SERVICE. */
-export const TOPICS_SERVICE = 5;
+import { SERVICE } from './request.ts';
 
 export type LinkListener = (event: LinkEvent) => void;
 
@@ -17,5 +15,5 @@ export interface RawLinks {
 
 /** True when the first data of a link asks for a topic link. */
 export function opensTopics(data: Uint8Array): boolean {
-  return data[0] === FRAME.request && data[1] === TOPICS_SERVICE;
+  return data[0] === FRAME.request && data[1] === SERVICE.topics;
 }

@@ -2,8 +2,17 @@
  * The services that handle requests on the other side. The numbers are sent in frames, so only append to this list.
  *
  * `probes` is special: a probe has no frame, and only asks the other side's engine for an acknowledgement (a receipt).
+ * A first request of `topics` turns its link into a topic link (src/topics).
  */
-export const SERVICE = { messages: 0, requests: 1, shardCalls: 2, shardControl: 3, probes: 4 } as const;
+export const SERVICE = {
+  messages: 0,
+  requests: 1,
+  shardCalls: 2,
+  shardControl: 3,
+  probes: 4,
+  topics: 5,
+  mapPushes: 6,
+} as const;
 export type Service = (typeof SERVICE)[keyof typeof SERVICE];
 
 /**

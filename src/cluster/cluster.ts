@@ -165,7 +165,10 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
       clock,
       bridge: () => this.#require(),
       member: (name) => this.member(name),
-      handler: (service) => (service === SERVICE.requests ? this.#requests.handler : this.#shards.handler(service)),
+      handler: (service) => {
+        if (service === SERVICE.mapPushes) return this.#mapPort?.pushLinks?.handler;
+        return service === SERVICE.requests ? this.#requests.handler : this.#shards.handler(service);
+      },
       events: (events, taken) => this.#slices.defer(events, taken, LINK_LANE),
       acceptTopics: (id, member) => this.#pubSub.subscriber.accept(id, member),
       warn: (fields, message) => this.#warn('HEARSAY_LINK_FAULT', fields, message),
@@ -545,7 +548,17 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
     this.#require();
     if (this.#stopping) throw stopped();
     checkMaps(this.#settings);
-    this.#mapPort ??= this.#openMaps();
+    this.#mapPort ??= this.#openMaps().useLinks({
+      clock: this.#clock,
+      links: this.#calls,
+      deliver: (from, payload, taken) =>
+        this.#slices.defer(
+          [{ type: 'mapMessage', layer: 'maps', from, payload }],
+          taken,
+          LANE.control,
+          this.#calls.afterTask,
+        ),
+    });
     this.#maps ??= new ClusterMaps(this.#mapPort.driver, this.#clock, this.#warn, this.#lostZones);
     return this.#maps;
   }
@@ -714,6 +727,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
     this.#openPubSub?.stop();
     this.#sendQueue.flush();
     this.#calls.stop();
+    this.#mapPort?.pushLinks?.stop();
     this.#maps?.stop();
     this.#registry?.end();
     this.#lastStats = this.#withOwnStats(bridge.call('stats'));

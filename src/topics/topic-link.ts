@@ -1,7 +1,8 @@
 import { Channel } from '../calls/channel.ts';
 import { FRAME, FRAME_HEAD_BYTES, type Frame, NO_BYTES } from '../calls/frames.ts';
 import type { LinkCommand, LinkEvent } from '../calls/link-port.ts';
-import { type RawLinks, TOPICS_SERVICE } from '../calls/raw-links.ts';
+import type { RawLinks } from '../calls/raw-links.ts';
+import { SERVICE } from '../calls/request.ts';
 import { SIGNAL, type Signal } from './wire.ts';
 
 /** The most frames that wait for the window. Only a side that does not read lets so many accumulate. */
@@ -35,7 +36,7 @@ export class TopicLink extends Channel {
     this.#links = links;
     this.#owner = owner;
     this.isOpen = id < 0;
-    if (id > 0) this.writer.add({ kind: FRAME.request, service: TOPICS_SERVICE, id: 1, body: NO_BYTES });
+    if (id > 0) this.writer.add({ kind: FRAME.request, service: SERVICE.topics, id: 1, body: NO_BYTES });
   }
 
   static dial(links: RawLinks, member: string, owner: TopicLinkOwner): TopicLink {

@@ -1,5 +1,5 @@
 // The bytes of a topic link (docs/internals/topics.md). A publisher opens a request link, and sends one empty request of
-// the service TOPICS_SERVICE, which a member of an older release refuses. All further frames have the kind `message`,
+// SERVICE.topics, which a member of an older release refuses. All further frames have the kind `message`,
 // and a SIGNAL in place of the service.
 import { bytesOf, concatBytes, textOf } from '../util/bytes.ts';
 import type { InterestChange } from './topic-index.ts';
@@ -72,8 +72,11 @@ export function writeMessage(out: Uint8Array, at: number, topic: string, data: U
 
 function writeText(out: Uint8Array, at: number, text: string): number {
   let length = 0;
-  for (; length < text.length && text.charCodeAt(length) < 128; length++)
-    out[at + 1 + length] = text.charCodeAt(length);
+  for (; length < text.length; length++) {
+    const code = text.charCodeAt(length);
+    if (code > 127) break;
+    out[at + 1 + length] = code;
+  }
   if (length < text.length) {
     const bytes = bytesOf(text);
     out.set(bytes, at + 1);

@@ -1,4 +1,5 @@
-// Maps that only members of an earlier release hold.
+// Maps that members of an earlier release hold.
+import { once } from 'node:events';
 import { Cluster } from 'hearsay';
 import { expect, onTestFinished, test } from 'vitest';
 import { parseMixed } from '../../src/cluster/leaf/request.ts';
@@ -33,4 +34,20 @@ test('new members read and write the local maps of old ones, and keep the zones 
   await expect.poll(write, PATIENT).toBeDefined();
   await expect.poll(() => maps.map((map) => map.has('note')), PATIENT).toEqual([true, false]);
   expect([maps.map((map) => textOf(map.get('db'))), readers.flatMap((one) => one.mapNames())]).toEqual([zones, []]);
+});
+
+test('an old member gets a steady flow of large values, although it refuses pushes on a link', {
+  timeout: 300_000,
+}, async () => {
+  const old = await (await importRelease('INTEROP_RELEASED')).Cluster.start({ name: 'old', bind: '127.0.0.1:0' });
+  const writer = await Cluster.start({ name: 'new', bind: '127.0.0.1:0', seeds: [old.self.address] });
+  onTestFinished(() => Promise.all([old.stop(), writer.stop()]));
+  const messages = [];
+  old.on('message', (message) => messages.push(message));
+  const [theirs, ours] = [old.map('m'), writer.map('m')];
+  for (let i = 0; i < 10; i++) {
+    ours.set(`${i}`, new Uint8Array(4000));
+    await once(theirs, 'change');
+  }
+  expect([theirs.size, messages]).toEqual([10, []]);
 });

@@ -26,14 +26,15 @@ export class PeerGate {
       if (next) {
         queue.waiting.delete(next[0]);
         next[1](done);
-      } else if (--queue.running === 0) this.#queues.delete(peer);
+      } else if (--queue.running === 0 && this.#queues.get(peer) === queue) this.#queues.delete(peer);
     };
     start(done);
   }
 
-  /** Drops what waits for a member that is gone. */
+  /** Drops what waits for a member that is gone. What still runs will time out, and must not hold up its return. */
   forgetPeer(peer: string): void {
     this.#queues.get(peer)?.waiting.clear();
+    this.#queues.delete(peer);
   }
 
   /** Drops what waits for a map that has ended. */

@@ -4,7 +4,7 @@ import { PeerGate } from './peer-gate.ts';
 export const PUSHES_MAX = 4;
 /** A result wakes the program's thread, which costs as much as a short push. So this many short ones share a result. */
 const SHORT_PUSHES = 6;
-const SHORT_PUSH_BYTES = 16_384;
+export const SHORT_PUSH_BYTES = 16_384;
 
 /** Limits the messages that the PushLogs of all maps together have under way to each member. */
 export class PushWindow extends PeerGate {

@@ -1,3 +1,4 @@
+import { nextTick } from 'node:process';
 import { Calls, type LinkStats } from '../../../calls/calls.ts';
 import type { LeaseRequest } from '../../../calls/lease-port.ts';
 import { type LinkEvent, RECORD_DATA_BYTES } from '../../../calls/link-port.ts';
@@ -52,6 +53,13 @@ export class MemberCalls {
     if (this.#held) this.#held.push(events);
     else if (!this.#isStopped) this.calls.receive(events);
   }
+
+  /** Calls `run` as soon as the running task has ended. */
+  readonly afterTask = (run: () => void): void => {
+    const bridge = this.#port.bridge();
+    if (bridge.nextPass) bridge.nextPass(run);
+    else nextTick(run);
+  };
 
   release(): void {
     const held = this.#held ?? [];

@@ -1,10 +1,12 @@
 import { MapDriver } from '../../../driver/map-driver.ts';
 import { chooseBackend } from '../../../kernels/backend.ts';
 import type { MapCommand } from '../../../layers/maps.ts';
+import type { StateMessage } from '../../../maps/replicator.ts';
 import type { MapEvent } from '../../../protocol/built-in.ts';
 import type { Clock } from '../../../util/clock.ts';
 import type { Bridge } from '../../bridge/bridge.ts';
 import { type MapWarning, mapWarnings } from './map-warnings.ts';
+import { PushLinks, type PushLinksPort } from './push-links.ts';
 
 /** The engine, as its maps see it. */
 export interface MapEngine extends Pick<Bridge, 'members' | 'member' | 'driveMaps'> {
@@ -14,6 +16,7 @@ export interface MapEngine extends Pick<Bridge, 'members' | 'member' | 'driveMap
 /** Connects the maps of a node, on the application's thread, with its engine. */
 export class MapPort {
   readonly driver: MapDriver;
+  pushLinks: PushLinks | undefined;
   readonly #engine: MapEngine;
   /** The callbacks of the commands whose result is awaited. */
   readonly #awaited = new Map<number, (isWritten: boolean) => void>();
@@ -34,12 +37,22 @@ export class MapPort {
       members: () => engine.members(),
       member: (member) => engine.member(member),
       announce: (done) => engine.driveMaps([{ kind: 'open', id: this.#idOf(done) }]),
-      send: ({ to, bytes, isReliable, isDense }, sent) =>
-        void this.#commands.push({ kind: 'send', to, bytes, isReliable, isDense, id: sent ? this.#idOf(sent) : 0 }),
+      send: (message, sent) => {
+        if (!this.pushLinks?.send(message, sent)) this.#send(message, sent);
+      },
       setChecksum: (mapId, checksum) => void this.#commands.push({ kind: 'checksum', mapId, checksum }),
       flush: () => this.#flush(),
       ...mapWarnings(name, clock, warn),
     });
+  }
+
+  /** Only a Cluster has request links. */
+  useLinks(port: PushLinksPort): this {
+    this.pushLinks = new PushLinks(port, (message, sent) => {
+      this.#send(message, sent);
+      this.#flush();
+    });
+    return this;
   }
 
   receive(event: MapEvent, from: string, payload: Uint8Array): void {
@@ -51,6 +64,10 @@ export class MapPort {
       this.#awaited.delete(event.id);
       done?.(event.isWritten);
     }
+  }
+
+  #send({ to, bytes, isReliable, isDense }: StateMessage, sent?: (isWritten: boolean) => void): void {
+    this.#commands.push({ kind: 'send', to, bytes, isReliable, isDense, id: sent ? this.#idOf(sent) : 0 });
   }
 
   #idOf(done: (isWritten: boolean) => void): number {

@@ -1,4 +1,3 @@
-import { nextTick } from 'node:process';
 import type { RawLinks } from '../../../calls/raw-links.ts';
 import { MESSAGE_BYTES_MAX } from '../../../layers/broadcast/part.ts';
 import { callLayer } from '../../../layers/call.ts';
@@ -303,11 +302,7 @@ export class PubSub implements TopicsPort {
     return this.#prng.unit();
   }
 
-  readonly afterTask = (run: () => void): void => {
-    const { bridge } = this.#parts;
-    if (bridge.nextPass) bridge.nextPass(run);
-    else nextTick(run);
-  };
+  readonly afterTask = (run: () => void): void => this.#parts.calls.afterTask(run);
 
   members(): string[] {
     const all = this.#parts.bridge.members();
