@@ -396,3 +396,14 @@ it('TCP retransmissions do not multiply the upload of a long broadcast at 100 Mb
   expect((await clusters[0].broadcast(new Uint8Array(6e6))).delivered).toBe(11);
   expect(uploaded).toBeLessThan(2 * 6e6);
 });
+
+it('lost reports do not repeat a long broadcast', LONG, async () => {
+  const { sim, clusters } = await scene(60, { ...PLAIN, profile: 'lan' });
+  let streamed = 0;
+  sim.rule(({ kind, lengthBytes }, random) => {
+    if (kind === 'stream') streamed += lengthBytes;
+    return kind !== 'stream' && random.unit() < 0.02 ? 'drop' : undefined;
+  });
+  expect((await clusters[0].broadcast(new Uint8Array(1e6))).delivered).toBe(59);
+  expect(streamed / 59e6).toBeLessThan(1.1);
+});

@@ -10,6 +10,7 @@ import {
   encodeMessage,
   encodeReport,
   encodeShort,
+  FORWARDED,
   KIND,
   PACKET_BYTES_MAX,
   REPORT_MS,
@@ -175,10 +176,15 @@ export class Forwarder {
     };
     if (this.#isReady(level)) report(this.#sum(level), attempt);
     else {
-      port.send(from, encodeShort(KIND.ack, this.id, level, attempt));
+      port.send(from, encodeShort(KIND.ack, this.id, level, attempt || (this.#hasForwarded ? FORWARDED : 0)));
       const isKnown = this.#askers.some((asker) => asker.from === from && asker.level === level);
       if (!isKnown && this.#askers.length < ASKERS_MAX) this.ask(level, report, from);
     }
+  }
+
+  /** True when we only wait for reports on a long message. */
+  get #hasForwarded(): boolean {
+    return this.isLong && this.#tasks.every(({ isDone, asked }) => isDone || asked.some(({ isWorking }) => isWorking));
   }
 
   /** Resends the message to a member that lacks it. */
@@ -250,11 +256,13 @@ export class Forwarder {
     ) {
       task.backupMs = nowMs + STRAGGLER_MS + FORWARDING_FACTOR * (nowMs - (asked.sentMs[0] as number));
       this.dueMs = Math.min(this.dueMs, task.backupMs);
-    }
+    } else if (attempt === FORWARDED) task.backupMs = Number.POSITIVE_INFINITY;
     if (task.isAcked || task.isDone) return;
     task.isAcked = true;
-    if (this.#message.wantsReport)
-      this.#plan(task, nowMs + REPORT_WAIT_FACTOR * this.#waitMs(from) * 2 ** asked.requests);
+    const requestMs = nowMs + REPORT_WAIT_FACTOR * this.#waitMs(from) * 2 ** asked.requests;
+    // A backup repeats the whole interval. So ask first: a report may be lost, here or further down.
+    const beforeBackupMs = asked.requests === 0 ? Math.max(nowMs, task.backupMs - STRAGGLER_MS / 2) : requestMs;
+    if (this.#message.wantsReport) this.#plan(task, Math.min(requestMs, beforeBackupMs));
     else this.#finishAnswered(nowMs, task, NOBODY);
   }
 

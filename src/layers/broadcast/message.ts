@@ -55,6 +55,8 @@ const WAIT_MS_MAX = 500;
 const HEADER_BYTES = 1 + ID_BYTES + 1;
 const LEVEL_MASK = 15;
 const ATTEMPT_SHIFT = 4;
+/** In place of the attempt, in the ack to a request: all our streams with the message have arrived. 0.5.0 ignores it. */
+export const FORWARDED = 15;
 /** The size of a message's fields after the header: flags, wait, time and count. */
 const FIELDS_BYTES = 6;
 
