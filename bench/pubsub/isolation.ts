@@ -131,7 +131,7 @@ const goneMs = await inCluster(rotationMs);
 if (goneMs >= ROTATION_MS_MAX) process.exitCode = 1;
 lines.push(
   '',
-  `The cells have the latency at the two healthy receivers (p99 / maximum), for ten messages of each kind per second in the first ${LOAD.seconds} s of the fault. Behind ${BACKLOG.toLocaleString('en')} messages to a slow listener, a killed instance leaves the rotation after ${goneMs} ms. ${methodLine('make isolation')}`,
+  `Ten messages of each kind per second, in the first ${LOAD.seconds} s of the fault. Behind ${BACKLOG.toLocaleString('en')} messages to a slow listener, a killed instance leaves the rotation after ${goneMs} ms. ${methodLine('make isolation')}`,
 );
 console.log(lines.join('\n'));
 if (values.write) writeBetween('docs/performance.md', 'isolation', lines);

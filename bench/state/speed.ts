@@ -19,6 +19,8 @@ const ROUNDS = sized(3, 1);
 const SETTLE_MS = sized(500, 10);
 /** The highest ratios to Redis. `growth` compares hearsay with itself at a tenth of the keys. */
 const LIMIT = { p50: 5, cpu: 2.5, fill: 1, replica: 2, getJson: 2, growth: 2 } as const;
+const DELAYS = 'p50 / p99, ms';
+const WITH_CPU = `${DELAYS} / CPU, µs`;
 
 /** Something of hearsay, and the same of the baseline. */
 type Pair<T> = readonly [ours: T, theirs: T];
@@ -115,7 +117,7 @@ async function oneWriter(): Promise<Row[]> {
     await warmUp({ writers: 1, perSecond: 2000, bytes });
     for (const perSecond of rates)
       rows.push({
-        title: `${shown(perSecond)} writes/s of ${shown(bytes)} B`,
+        title: `${shown(perSecond)} writes/s of ${shown(bytes)} B: ${perSecond > 20 ? WITH_CPU : DELAYS}`,
         // At 20 writes a second, the CPU time is a few ticks of the kernel's accounting.
         values: await steady({ writers: 1, perSecond, bytes }, perSecond > 20 ? 3 : 2),
         limits: [LIMIT.p50, Number.POSITIVE_INFINITY, LIMIT.cpu],
@@ -127,7 +129,10 @@ async function oneWriter(): Promise<Row[]> {
 async function allWrite(writers: number): Promise<Row[]> {
   await warmUp({ writers, perSecond: 150, bytes: 100 });
   return [
-    { title: `${writers} processes, each 100 writes/s`, values: await steady({ writers, perSecond: 100, bytes: 100 }) },
+    {
+      title: `${writers} processes, each 100 writes/s: ${WITH_CPU}`,
+      values: await steady({ writers, perSecond: 100, bytes: 100 }),
+    },
   ];
 }
 
@@ -209,7 +214,10 @@ for (const { title, values: pair, limits = [], growthMax } of rows) {
   if (growthMax ? second > growthMax * first : ratios.some((ratio, i) => ratio > (limits[i] ?? ratio)))
     missed.push(title);
 }
-lines.push('', `Rows of writes are medians of ${ROUNDS} alternating rounds. ${methodLine('make map-speed')}`);
+lines.push(
+  '',
+  `Rows of writes are medians of ${ROUNDS} alternating rounds, after a warm-up. ${methodLine('make map-speed')}`,
+);
 console.log(`${lines.join('\n')}\nmissed: ${missed.join('; ') || 'nothing'}`);
 if (write) writeBetween('docs/performance.md', 'map-speed', lines);
 process.exit(sized(Math.min(1, missed.length), 0));
