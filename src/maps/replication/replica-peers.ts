@@ -155,8 +155,11 @@ export class ReplicaPeers {
    * Notes that a member has sent a message about the map. Returns true when it did not count as a replica peer before.
    */
   noteMessage(name: string): boolean {
-    if (this.has(name) || !this.mayShare(name)) return false;
-    if (!this.#refusedUntil.delete(name)) this.#shown.add(name);
+    if (!this.mayShare(name)) return false;
+    // This proof also counts for a presumed peer, because the directory that we fetch may lack its announcement.
+    if (!Number.isFinite(this.#announced(this.#peers.get(name) as Peer))) this.#shown.add(name);
+    if (this.has(name)) return false;
+    this.#refusedUntil.delete(name);
     this.#add(name);
     return true;
   }

@@ -53,3 +53,14 @@ it('an announcement decides who has the map, whatever older answer is still on i
   ];
   expect(steps.map(after)).toEqual([false, true, true, true, false, true, false]);
 });
+
+it('a presumed peer that has sent a message stays one when the directory does not list it yet', () => {
+  const peer = { name: 'b', isLive: true, goneSinceMs: 0, announces: true };
+  const directory = new Map();
+  const sharers = new ReplicaPeers(new Map([['b', peer]]), false, ({ name }) => directory.get(name));
+  sharers.update('b', undefined);
+  sharers.noteMessage('b');
+  directory.set('b', Number.POSITIVE_INFINITY);
+  sharers.update('b', { ...peer });
+  expect(sharers.names).toEqual(['b']);
+});
