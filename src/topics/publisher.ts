@@ -37,7 +37,6 @@ export class Publisher implements RemoteHost {
   readonly recent = new RecentTopics(this.routes);
   readonly flushes = new Flushes();
   readonly notices: GapNotices;
-  /** The last batch that has begun. */
   serial = 0;
   wantedSerial = 0;
   isLeaving = false;

@@ -29,6 +29,8 @@ export type Mode = 'unknown' | 'routed' | 'ending' | 'none' | 'legacy';
 export interface RemoteHost extends OutletHost {
   readonly routes: TopicIndex<Outlet>;
   readonly notices: GapNotices;
+  /** The last batch that has begun. */
+  readonly serial: number;
   /** The members are to confirm the batches up to this one. */
   readonly wantedSerial: number;
   readonly isLeaving: boolean;
@@ -51,6 +53,8 @@ export class RemoteOutlet extends Outlet implements TopicLinkOwner {
   #written: { first: number; last: number; next?: number } | undefined;
   /** The last queued batch that the member is known to subscribe to. */
   #routedSerial = 0;
+  /** The last batch before the member's latest record, if it was routed then. */
+  #heardSerial = NONE;
   #hasOverflowed = false;
   /** True when the member has subscribed since this link was dialled, so that SIGNAL.none is outdated. */
   #hasSubscribed = false;
@@ -143,6 +147,7 @@ export class RemoteOutlet extends Outlet implements TopicLinkOwner {
   }
 
   onProgress(): void {
+    this.#heardSerial = this.mode === 'routed' ? this.#host.serial : NONE;
     if (this.#host.isLeaving) this.heardMs = this.#host.port.clock.now();
     this.proceed();
   }
@@ -182,6 +187,7 @@ export class RemoteOutlet extends Outlet implements TopicLinkOwner {
       this.close(true);
       return;
     }
+    this.#doubtRoutes();
     this.#giveUpWritten();
     if (this.mode === 'unknown') this.#failingMs += Math.min(DIAL_MS, port.clock.now() - this.#dialMs);
     if (this.#failingMs >= OUTAGE_MS) this.#giveUpQueued(why);
@@ -230,6 +236,18 @@ export class RemoteOutlet extends Outlet implements TopicLinkOwner {
     this.#gap = undefined;
     this.#hasOverflowed = false;
     if (losses.length > 0) link.send(SIGNAL.gap, wholeAge(Math.min(...losses.map(({ ageMs }) => ageMs))), body);
+  }
+
+  /** A broken link may have lost a new subscription. The member's own gap covers that only until it closed its end. */
+  #doubtRoutes(): void {
+    if (this.#heardSerial >= this.#host.serial) return;
+    const serial = this.#heardSerial + 1;
+    const unrouted = [...this.#host.recent.snapshot].filter(
+      ([topic, batch]) => batch.serial >= serial && !this.#subscribesTo(topic),
+    );
+    if (unrouted.length === 0) return;
+    if (this.#gap) this.lose(serial);
+    else this.#gap = { serial, batches: new Map(unrouted), isNoticed: false };
   }
 
   #giveUpWritten(): void {
@@ -312,6 +330,7 @@ export class RemoteOutlet extends Outlet implements TopicLinkOwner {
     this.link?.close();
     this.link = undefined;
     this.#written = undefined;
+    this.#heardSerial = NONE;
     this.mode = mode;
     for (const known of [this.#topics, this.#prefixes]) {
       for (const topic of known) this.#host.routes.delete(topic, known === this.#prefixes, this);
