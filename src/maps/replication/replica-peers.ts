@@ -111,6 +111,13 @@ export class ReplicaPeers {
     );
   }
 
+  /** The peers that count only because of their messages, against the directory. */
+  unannounced(): string[] {
+    return [...this.#shown].filter(
+      (name) => this.has(name) && this.#announced(this.#peers.get(name) as Peer) === Number.POSITIVE_INFINITY,
+    );
+  }
+
   /** True for a live member that has this map, or that may have just opened it without our knowing yet. */
   mayShare(name: string): boolean {
     return isReachable(this.#peers.get(name)) && !this.isUnknown(name);

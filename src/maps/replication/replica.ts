@@ -29,6 +29,11 @@ import { TombstoneCollector } from './tombstone-collector.ts';
 const GIVEN_BYTES_MAX = 8 << 20;
 /** Maximum number of messages that wait while a snapshot is read. */
 const HELD_MAX = 256;
+/**
+ * A member that has not announced the map this long after its message is asked for it, ms. The message may have been
+ * its last, which the withdrawal of its announcement has overtaken.
+ */
+const ANNOUNCEMENT_MS = 2000;
 
 export interface ReplicaOptions extends SpreaderOptions {
   /** How to compare two maps; see docs/internals/reconciliation.md. Default checksum-first. */
@@ -135,6 +140,7 @@ export class Replica {
   restoredMs = 0;
   /** The number of hold() calls that are not released yet, and the messages that are deferred until then. */
   #holds = 0;
+  #verifyMs = Number.POSITIVE_INFINITY;
   readonly #held: [from: string, kind: number, body: Uint8Array][] = [];
 
   constructor(
@@ -380,6 +386,7 @@ export class Replica {
 
   #noteMessage(nowMs: number, from: string): void {
     if (!this.#replicaPeers.noteMessage(from)) return;
+    this.#verifyMs = nowMs + ANNOUNCEMENT_MS;
     this.spreader.followPeers();
     this.#owners.notePeer(nowMs, from, false);
   }
@@ -402,7 +409,7 @@ export class Replica {
     const checkMs = isIdle ? Number.POSITIVE_INFINITY : this.#sweepMs;
     const ownMs = Math.min(checkMs, this.#schedule.dueMs, this.#collectAtMs, this.#requests.gaps.dueMs);
     const waitMs = Math.min(this.#initialSync.dueMs, this.#handover?.dueMs ?? ownMs, this.#owners.dueMs);
-    return Math.min(ownMs, waitMs, this.spreader.dueMs, this.#exchanges.dueMs, this.#history.dueMs);
+    return Math.min(ownMs, waitMs, this.spreader.dueMs, this.#exchanges.dueMs, this.#history.dueMs, this.#verifyMs);
   }
 
   get #collectAtMs(): number {
@@ -430,6 +437,10 @@ export class Replica {
       this.#collector.tick(nowMs, this.#replicaPeers.names);
       this.#askMissing(nowMs);
       this.#foldCounters(nowMs);
+    }
+    if (nowMs >= this.#verifyMs) {
+      this.#verifyMs = Number.POSITIVE_INFINITY;
+      for (const peer of this.#replicaPeers.unannounced()) this.exchange(nowMs, peer);
     }
     if (nowMs >= this.#schedule.dueMs) this.#exchangeWithAny(nowMs);
     this.spreader.awaitPeers(nowMs);
