@@ -138,9 +138,10 @@ export class Replica {
    * is the earliest of those timestamps.
    */
   restoredMs = 0;
+  /** When to ask the peers that the directory does not list whether they still have the map. */
+  #verifyMs = Number.POSITIVE_INFINITY;
   /** The number of hold() calls that are not released yet, and the messages that are deferred until then. */
   #holds = 0;
-  #verifyMs = Number.POSITIVE_INFINITY;
   readonly #held: [from: string, kind: number, body: Uint8Array][] = [];
 
   constructor(
