@@ -13,6 +13,7 @@ const IN_FLIGHT = 64;
 const ROUNDS = sized(3, 1);
 const ROUND_MS = sized(1500, 20);
 const IDLE_MS = sized(30_000, 1000);
+const HOUR_MS = 3_600_000;
 const MANY_KEYS = sized(1_000_000, 100);
 const COUNTERS = { init: () => ({ n: 0 }), methods: { add: (counter: { n: number }) => ++counter.n } };
 
@@ -83,22 +84,23 @@ async function durable(cluster: Cluster): Promise<string[]> {
 }
 
 async function growth(cluster: Cluster): Promise<string> {
-  const [small, large] = ['small', 'large'].map((name) => actors(cluster, name, { ...COUNTERS, idleMs: IDLE_MS })) as [
-    Counters,
-    Counters,
-  ];
-  await Promise.all([small.shards.settled(), large.shards.settled()]);
+  const open = (name: string, idleMs: number): Counters => actors(cluster, name, { ...COUNTERS, idleMs });
+  // Filling a set can take longer than IDLE_MS, so the sets whose size is measured must not expire.
+  const [expiring, small, large] = [open('expiring', IDLE_MS), open('small', HOUR_MS), open('large', HOUR_MS)];
+  await Promise.all([expiring, small, large].map(({ shards }) => shards.settled()));
   const empty = heapMegabytes();
+  await touchAll(increments(expiring), MANY_KEYS);
+  await sleep(1.3 * IDLE_MS);
+  const expired = heapMegabytes();
   await touchAll(increments(large), MANY_KEYS);
   await touchAll(increments(small), MANY_KEYS / 10);
   const full = heapMegabytes();
   const [few = 0, many = 0] = await compare([increments(small), MANY_KEYS / 10], [increments(large), MANY_KEYS]);
-  await sleep(1.3 * IDLE_MS);
   const comparison = many >= few ? 'no longer than' : `${(few / many).toFixed(1)} times as long as`;
   return (
     `Without a store, a call to a random key takes ${count(1e6 / many)} µs among ${count(MANY_KEYS)} actors, which is ` +
     `${comparison} among ${count(MANY_KEYS / 10)}. With both sets the heap grows from ${count(empty)} to ` +
-    `${count(full)} MB, and is ${count(heapMegabytes())} MB after \`idleMs\`.`
+    `${count(full)} MB. After ${count(MANY_KEYS)} actors have reached \`idleMs\`, it is ${count(expired)} MB.`
   );
 }
 
