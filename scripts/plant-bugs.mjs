@@ -127,8 +127,8 @@ export const BUGS = [
     name: 'no-handover',
     what: 'a member leaves without handing its maps over',
     file: 'src/maps/replication/replica.ts',
-    from: 'if (this.store.capacity.sharedRecords === 0)',
-    to: 'if (this.store.capacity.sharedRecords >= 0)',
+    from: 'if (lasting === 0)',
+    to: 'if (lasting >= 0)',
     trial: 'soak',
   },
   {

@@ -45,7 +45,7 @@ const RUNNING_MAX = 32;
 const CHECKSUM_MS = 50;
 const HOLDERS_CACHED = 256;
 const NO_BODY = new Uint8Array(0);
-/** The maps that most members have. Their routine exchanges are left to the ring (ReplicaOptions.reliesOnRing). */
+/** The maps that most members have. Their routine exchanges are left to the ring (ReplicaOptions.isBuiltIn). */
 const BUILT_IN_MAPS: readonly string[] = [DIRECTORY, SERVICES_MAP, 'hearsay.shards'];
 
 /** A message to the replicator of another member. If `id` is not 0, the driver must report the result to sent(). */
@@ -246,15 +246,15 @@ export class Replicator {
   #open(name: string, options: ResolvedMapOptions, limits: MapLimits, seed: string, announced: Announced): OpenMap {
     const { node, now, wallMs, clockRefused, valueRefused } = this.#options;
     const wake = (): void => void this.#touch(open);
-    const reliesOnRing = BUILT_IN_MAPS.includes(name);
-    const slowdownMax = (): number => (reliesOnRing ? 1 : Math.ceil(this.#maps.size / CHECKSUMS_MAX));
+    const isBuiltIn = BUILT_IN_MAPS.includes(name);
+    const slowdownMax = (): number => (isBuiltIn ? 1 : Math.ceil(this.#maps.size / CHECKSUMS_MAX));
     const admit: ReplicaNode['admit'] = (peer, start) => {
       const run = (done: () => void): void => {
         wake();
         start(now(), done);
       };
       // The built-in maps do not queue behind those of the program.
-      if (reliesOnRing) run(() => {});
+      if (isBuiltIn) run(() => {});
       else this.#gate.enter(peer, open, run);
     };
     const nowMs = now();
@@ -302,7 +302,7 @@ export class Replicator {
         pushWindow: this.#pushWindow,
         budget: this.#budget,
       },
-      { ...options, reliesOnRing },
+      { ...options, isBuiltIn },
       // A map that is opened again must not repeat the ids of its exchanges, which the other members remember.
       new Prng(((this.#options.seed ^ hash(seed)) + this.#closes) >>> 0),
       (peers, kind, body, isReliable, sent, isDense) => {

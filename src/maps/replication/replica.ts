@@ -45,10 +45,10 @@ export interface ReplicaOptions extends SpreaderOptions {
   /** True when only the members of one zone share the map. */
   readonly isLocal: boolean;
   /**
-   * If true, routine exchanges within a zone are skipped as long as the ring's heartbeats already detect differences by
-   * comparing the map's checksum.
+   * True for hearsay's own maps. Their routine exchanges within a zone are skipped as long as the ring's heartbeats
+   * already detect differences by comparing the map's checksum.
    */
-  readonly reliesOnRing?: boolean;
+  readonly isBuiltIn?: boolean;
   /** Distance of members, to prefer near ones for exchanges. */
   readonly distance?: { readonly exponent: number; readonly of: (peer: string) => number };
 }
@@ -474,12 +474,14 @@ export class Replica {
   }
 
   /**
-   * Gives the map to other members before this one leaves. Owned records expire with their owners, so they need no
-   * handover.
+   * Gives the map to other members before this one leaves. A program can read owned records for `ownerTtlMs` after
+   * their owner has left. The built-in maps have no use for those.
    */
   handOver(nowMs: number, request: HandoverRequest): void {
     this.#beginToLeave(nowMs);
-    if (this.store.capacity.sharedRecords === 0) request.done('taken');
+    const { records, sharedRecords } = this.store.capacity;
+    const lasting = this.#options.isBuiltIn ? sharedRecords : records;
+    if (lasting === 0) request.done('taken');
     else this.#handover = new Handover(nowMs, request, this.#replicaPeers, this.#prng, this.#comparisonsPort);
   }
 
@@ -552,7 +554,7 @@ export class Replica {
     const isRoutine = this.#schedule.take(nowMs, this.#slowdownMax()) === 'routine' && this.#initialSync.hasFinishedAny;
     const peer = this.#partner();
     if (peer === undefined) return;
-    const isOnRing = this.#options.reliesOnRing && this.spreader.isRepaired && this.#uncompared !== this.checksum;
+    const isOnRing = this.#options.isBuiltIn && this.spreader.isRepaired && this.#uncompared !== this.checksum;
     if (isRoutine && isOnRing && !this.#replicaPeers.isRemote(peer)) return;
     this.exchange(nowMs, peer);
   }

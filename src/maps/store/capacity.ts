@@ -52,6 +52,11 @@ export class Capacity {
     return this.#values;
   }
 
+  /** The number of values and tombstones. */
+  get records(): number {
+    return this.#values + this.#tombstones;
+  }
+
   /**
    * Returns the fraction of each limit that is in use. `ownRecords` is a limit per namespace, so `owner` (a groupKey())
    * selects the namespace.

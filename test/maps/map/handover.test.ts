@@ -51,6 +51,30 @@ describe('leave()', () => {
     expect(map.size).toBe(100);
   });
 
+  // Guarantee map-16
+  it('keeps owned records for ownerTtlMs, also in a map without shared keys', async () => {
+    const { sim, start, warnings } = await onlyCopy(0);
+    sim.cluster('old').map('m').own.setJson('k', 1);
+    await sim.runAsync(5000);
+    const map = (await start('new')).map('m');
+    sim.block('new', 2000);
+    await sim.cluster('old').leave();
+    await sim.runAsync(55_000);
+    expect(map.of('old').getJson('k')).toBe(1);
+    await sim.runAsync(10_000);
+    expect([map.of('old').getJson('k'), warnings]).toEqual([undefined, []]);
+  });
+
+  it('does not wait for a successor to take the registry', async () => {
+    const { sim, start } = await onlyCopy(0);
+    await sim.cluster('old').registry().register({ name: 'web', port: 80 });
+    const next = await start('new');
+    const left = sim.cluster('old').leave();
+    await sim.runAsync(500);
+    expect(next.members().map(({ name }) => name)).toEqual(['new']);
+    await left;
+  });
+
   it('says so when other members stay, and none takes the map', async () => {
     const { sim, start, warnings } = await onlyCopy(100);
     await start('new');
