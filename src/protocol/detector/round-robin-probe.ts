@@ -196,6 +196,7 @@ export class RoundRobinProbe extends Ping<ProbeParts> {
   #askOthers(nowMs: number): void {
     const { config, kernels, members, scope, unverified } = this.port.context;
     if (!this.isSameProcess) return;
+    if (!unverified.isUnverified(this.slot)) unverified.verifiedSilentMs = nowMs;
     // If the member is likely spoofed, its address may belong to an uninvolved third party. So repeat the ping once,
     // and ask no indirect probers. A probe that the program has requested (`#request`) is exempt.
     if (unverified.isLikelySpoofed(this.slot) && this.#request === 0) {
@@ -224,13 +225,22 @@ export class RoundRobinProbe extends Ping<ProbeParts> {
    */
   #isOurFault(nowMs: number): boolean {
     const { context } = this.port;
-    if (this.#nacksExpected === 0 || this.#nacksReceived > 0 || !areBothFast(context, this.slot)) return false;
+    if (!this.#areOthersSilent || !areBothFast(context, this.slot)) return false;
     const silenceMs = this.#roundRobin.silenceMs(nowMs);
     if (this.#nacksExpected + 2 < context.scope.aliveCount) return silenceMs < lossyLinkMs(context.config);
     // In a cluster this small, every other member was an indirect prober, and all of them may really have failed. So
     // blame ourselves only if some packet has arrived since the probe began. With zones (`isPart`), never blame
     // ourselves here, because that packet may have come from another zone.
     return !context.scope.isPart && silenceMs < nowMs - this.startMs;
+  }
+
+  /** No prober is asked about a member that is likely spoofed, so the recent probes of verified members count instead. */
+  get #areOthersSilent(): boolean {
+    if (this.#nacksExpected > 0) return this.#nacksReceived === 0;
+    const { config, unverified } = this.port.context;
+    // A bad health score makes probes as much rarer as it makes them longer.
+    const sinceMs = this.startMs - (this.endMs - this.startMs) - lossyLinkMs(config);
+    return unverified.isLikelySpoofed(this.slot) && unverified.verifiedSilentMs > sinceMs;
   }
 
   #finish(nowMs: number, ok: boolean): void {

@@ -28,6 +28,8 @@ export const UNVERIFIED_PER_PERIOD = 16;
  * ones only when too few verified ones qualify. A member that answers becomes verified.
  */
 export class UnverifiedMembers {
+  /** When a verified member last failed to answer the direct ping of a round-robin probe. */
+  verifiedSilentMs = Number.NEGATIVE_INFINITY;
   readonly #kernels: EngineKernels;
   /** The number of unverified members that did not answer, minus those that did, clamped to a range. */
   #score = 0;
