@@ -7,7 +7,10 @@ import type { ReplicaPeers } from './replica-peers.ts';
  * age of an older one after it has been compared with it.
  */
 const ESTABLISHED_MS = 10_000;
-/** Two copies of a map count as equally new when they were opened within this many ms of each other. */
+/**
+ * Among more than ASKED_AT_ONCE replicas, those that were opened within this many ms of each other count as equally
+ * new. Otherwise all members that open a map together would compare it with the same member.
+ */
 const TOGETHER_MS = 1000;
 /** The number of members that are asked at once whether they have just opened the map. */
 const ASKED_AT_ONCE = 32;
@@ -137,10 +140,12 @@ export class InitialSync {
    */
   #askOldest(nowMs: number): boolean {
     if (this.#port.ageMs(nowMs) >= ESTABLISHED_MS) return false;
+    // Even a replica that is only just older than ours may have taken the map over from members that have left.
+    const togetherMs = this.#peers.size > ASKED_AT_ONCE ? TOGETHER_MS : 0;
     const oldest = this.#peers
       .oldest()
       .find(
-        ({ name, openedMs }) => !this.#comparisons.complete.has(name) && this.#isBefore(nowMs, openedMs + TOGETHER_MS),
+        ({ name, openedMs }) => !this.#comparisons.complete.has(name) && this.#isBefore(nowMs, openedMs + togetherMs),
       );
     if (!oldest) return false;
     this.#comparisons.ask(nowMs, [oldest.name], 1);

@@ -102,6 +102,22 @@ describe('synced()', () => {
     expect(maps[0].size).toBeLessThan(8000);
   });
 
+  it('waits for a replica that is only just older, and has taken the map over', async () => {
+    const { sim, start } = await onlyCopy(100);
+    const [heir, clusters] = [await start('heir'), []];
+    for (let i = 0; i < 5; i++) clusters.push(await start(`new${i}`));
+    for (const cluster of clusters) cluster.map('other');
+    await sim.runAsync(1000);
+    await heir.map('m').synced();
+    const left = sim.cluster('old').leave();
+    await sim.runAsync(300);
+    sim.block('heir', 3000);
+    const maps = clusters.map((cluster) => cluster.map('m'));
+    const sizes = await Promise.all(maps.map((map) => map.synced().then(() => map.size)));
+    expect(sizes).toEqual(maps.map(() => 100));
+    await left;
+  });
+
   it('does not trust three members that are as new as this one', LONG, async () => {
     const { sim, start } = await onlyCopy(100);
     const clusters = [];
