@@ -63,6 +63,8 @@ export class Program {
     const cluster = this.#cluster;
     if (operation.kind === 'write') {
       const { key, version } = operation;
+      // A new replica may delete a key that it has not received yet. Only the others get an event for that.
+      if (version === DELETED && !this.#map.has(key)) this.#report({ type: 'stored', key, version, isLocal: true });
       if (version === DELETED) this.#map.delete(key);
       else this.#map.set(key, String(version));
       return;

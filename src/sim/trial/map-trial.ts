@@ -22,6 +22,7 @@ const NODES_MAX = 8;
 /** The length of the first phase, in which nodes write while faults are injected, and of each step in it, ms. */
 const SAFETY_MS = 90_000;
 const STEP_MS = 500;
+const TTL_MS_MAX = 61_000;
 const KEYS = 12;
 const ELEMENTS = 4;
 /**
@@ -145,8 +146,11 @@ class MapTrial implements Playable {
     }
     simulation.joinAll();
     this.#safety();
+    const expiredMs = simulation.nowMs + TTL_MS_MAX;
     this.#heal();
     this.#rest();
+    // The map is not idle while values expire: clocks differ, so each expiry makes the replicas differ for a moment.
+    simulation.run(Math.max(0, expiredMs - simulation.nowMs));
   }
 
   /** Opens the map in a new process of a node. */
@@ -245,7 +249,7 @@ class MapTrial implements Playable {
         map.delete(key);
         break;
       case 5:
-        map.set(key, value, { ttlMs: 1000 + prng.below(60_000) });
+        map.set(key, value, { ttlMs: 1000 + prng.below(TTL_MS_MAX - 1000) });
         break;
       case 6:
         map.own.set(key, value);
