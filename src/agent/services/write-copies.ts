@@ -1,4 +1,4 @@
-import { setTimeout as sleep } from 'node:timers/promises';
+import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises';
 import { zoneNameOf } from '../../cluster/features/operations/zone-name.ts';
 import type { Cluster, ClusterMap } from '../../index.ts';
 import { backoffMs } from '../../util/backoff.ts';
@@ -56,6 +56,8 @@ export class WriteCopies {
   }
 
   async #copy(): Promise<boolean> {
+    // The map sends new records in its next turn. An exchange that follows them only has to confirm equal checksums.
+    await nextTurn();
     this.#queued = undefined;
     for (let round = 0; round < ROUNDS; round++) {
       const results = await Promise.all(this.#choose().map((peer) => this.#copyTo(peer)));
