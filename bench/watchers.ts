@@ -1,12 +1,12 @@
 // `make watchers`: what writes cost an agent whose blocking queries watch other keys, and how its DNS fares meanwhile.
 // Exits with 1 when the agent takes more than a tenth of a core, or DNS's p99 is more than twice its idle value.
 // The lookups cost more than the writes, so the CPU time is judged without them. The p99 is the median of three rounds.
-import { type ChildProcess, spawn } from 'node:child_process';
+import { type ChildProcess, fork, spawn } from 'node:child_process';
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { Agent, type IncomingMessage, request } from 'node:http';
-import { loadavg, tmpdir } from 'node:os';
+import { constants, loadavg, setPriority, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -102,11 +102,18 @@ async function measurePhase(pid: number): Promise<Round & { readonly alone: numb
   return { share: medianOf('share'), p50: medianOf('p50'), p99: medianOf('p99'), alone };
 }
 
-let writer: NodeJS.Timeout | undefined;
 try {
   const places = ['--bind', `127.0.0.1:${gossip}`, '--http', `${http}`, '--dns', `127.0.0.1:${dns}`];
   const pid = await startAgent('measured', ...places, ...(dataDir ? ['--data-dir', join(folder, 'data')] : []));
-  await startAgent('replica', '--bind', '127.0.0.1:0', '--http', 'off', '--join', `127.0.0.1:${gossip}`);
+  const replica = await startAgent(
+    'replica',
+    '--bind',
+    '127.0.0.1:0',
+    '--http',
+    'off',
+    '--join',
+    `127.0.0.1:${gossip}`,
+  );
   await ask('PUT', '/v1/agent/service/register', JSON.stringify({ Name: 'web', Port: 80 }));
   await inBatches(FOLDERS * KEYS_PER_FOLDER, (i) => ask('PUT', `/v1/kv/app-${i % FOLDERS}/${i}`, 'x'.repeat(100)));
   resolver.connect(dns, '127.0.0.1');
@@ -114,15 +121,19 @@ try {
   const idle = await measurePhase(pid);
 
   const watchers: Promise<unknown>[] = [];
-  let [ended, writes] = [0, 0];
+  let ended = 0;
   await inBatches(FOLDERS, async (i) => {
     const path = `/v1/kv/app-${i}/?recurse`;
     watchers[i] = ask('GET', `${path}&index=${await ask('GET', path)}&wait=10m`).finally(() => ended++);
     watchers[i].catch(() => undefined);
   });
-  writer = setInterval(() => void ask('PUT', `/v1/kv/other/${writes % 100}`, `${writes++}`), 1000 / WRITES_PER_SECOND);
+  const writer = fork(new URL('kv-writer.ts', import.meta.url), [`${http}`, `${WRITES_PER_SECOND}`]);
+  children.unshift(writer);
+  await once(writer, 'message', { signal: AbortSignal.timeout(60_000) });
+  // These stand for other hosts, so they must not take the CPU from the measured agent or its DNS client.
+  for (const other of [replica, writer.pid as number]) setPriority(other, constants.priority.PRIORITY_LOW);
   const loaded = await measurePhase(pid);
-  clearInterval(writer);
+  if (writer.exitCode !== null) throw new Error('a write has failed');
   await Promise.all([ask('PUT', '/v1/kv/app-0/new', ''), watchers[0]]);
   if (ended !== 1) throw new Error(`${ended} blocking queries have ended, and only one had a change`);
 
@@ -137,7 +148,6 @@ try {
     process.exitCode = 1;
   }
 } finally {
-  clearInterval(writer);
   resolver.close();
   connections.destroy();
   await Promise.all(children.filter((child) => child.kill('SIGKILL')).map((child) => once(child, 'close')));
