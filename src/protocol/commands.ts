@@ -113,6 +113,7 @@ export class Commands {
     if (!config.extensions || self.isStalled === stalled) return;
     self.setStalled(stalled);
     this.#announceExt(nowMs);
+    this.#parts.layers.noteOwnStall();
   }
 
   setReplicates(nowMs: number, replicates: boolean): void {

@@ -113,6 +113,37 @@ test('the update after the death of all three relays of a zone crosses within tw
   expect(sim.until(() => others.every(({ engine }) => engine.member(next)?.stalled), 5000)).toBeLessThan(2000);
 });
 
+test.each([1, 5])('a relay in a zone of %i gives up its role while it is stalled, and then resumes it', (size) => {
+  const { sim, lines } = zonedCluster({ sizes: [3, size], lineMs: LINE_MS, tuning: { pushPullIntervalMs: 0 } });
+  const steadyBytes = () => {
+    sim.run(20_000);
+    lines.bytes = 0;
+    sim.run(6000);
+    return lines.bytes;
+  };
+  const usual = steadyBytes();
+  for (const isStalled of [true, false]) {
+    sim.act('rome-0', (engine, nowMs) => engine.setStalled(nowMs, isStalled));
+    sim.until(() => sim.up.every(({ engine }) => engine.member('rome-0').stalled === isStalled), 500);
+    expect(steadyBytes() / usual).toBeCloseTo(isStalled && size === 1 ? 0 : 1, 1);
+  }
+});
+
+test('the only member of a zone is known to have resumed, although that update was lost', () => {
+  const { sim, lines } = zonedCluster({ sizes: [3, 1], lineMs: LINE_MS });
+  const isStalled = () => sim.node('paris-0').engine.member('rome-0').stalled;
+  sim.run(5000);
+  sim.act('rome-0', (engine, nowMs) => engine.setStalled(nowMs, true));
+  sim.run(10_000);
+  lines.cut.add('rome');
+  sim.act('rome-0', (engine, nowMs) => engine.setStalled(nowMs, false));
+  sim.run(500);
+  expect(isStalled()).toBe(true);
+  lines.cut.clear();
+  sim.run(5000);
+  expect(isStalled()).toBe(false);
+});
+
 test('with half of all packets lost between the zones nobody is suspected, and updates still arrive', () => {
   const { sim, lines, zoneEvents } = zonedCluster({ sizes: [8, 8, 8], lineMs: LINE_MS });
   lines.loss = 0.5;

@@ -221,6 +221,11 @@ export class Layers {
     if (this.#wantsChanges) for (const slot of slots) this.noteChange(slot, change);
   }
 
+  /** The start or end of our own stall is no member event, but it can change the relays of our zone. */
+  noteOwnStall(): void {
+    this.#hasChanged ||= this.#context.scope.isPart;
+  }
+
   /** Notifies the layers of the noted changes. */
   reportChanges(nowMs: number): void {
     if (!this.#hasChanged) return;

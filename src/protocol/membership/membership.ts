@@ -270,8 +270,12 @@ export class Membership {
 
   /** Announces new capability flags of ours, at the same incarnation. */
   announceExt(nowMs: number): void {
+    const { members, scope } = this.#context;
+    // A stalled member is no relay. It still forwards both ends of its stall as one, because its zone may have no other.
+    if (!scope.isRelay) scope.onMemberChange(members.selfSlot);
     this.#updates.announceSelf(URGENCY.own);
-    this.#events.onRevised(this.#context.members.selfSlot);
+    scope.onMemberChange(members.selfSlot);
+    this.#events.onRevised(members.selfSlot);
     this.#watcher.afterChanges(nowMs);
   }
 
