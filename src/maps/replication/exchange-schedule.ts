@@ -20,6 +20,8 @@ export class ExchangeSchedule {
   readonly #prng: Prng;
   #routineMs = NEVER;
   #extraMs: number;
+  #retryMs = NEVER;
+  #retries = 0;
   #wantsSoon = false;
   #wantsFull = false;
   /** How many of our exchanges in a row have asked for a full comparison. */
@@ -38,7 +40,7 @@ export class ExchangeSchedule {
   }
 
   get dueMs(): number {
-    const dueMs = Math.min(this.#extraMs, this.#routineMs);
+    const dueMs = Math.min(this.#extraMs, this.#retryMs, this.#routineMs);
     assert(dueMs < NEVER, 'a next exchange is always planned');
     return this.#intervalMs > 0 ? dueMs : NEVER;
   }
@@ -48,6 +50,7 @@ export class ExchangeSchedule {
     assert(nowMs >= this.dueMs, 'an exchange is taken only when it is due');
     const reason = this.#extraMs === NEVER ? 'routine' : 'extra';
     this.#extraMs = NEVER;
+    this.#retryMs = NEVER;
     this.slowdown = this.#hasChanged ? 1 : Math.min(slowdownMax, 2 * this.slowdown);
     this.#hasChanged = false;
     this.#routineMs = nowMs + this.#pauseMs();
@@ -68,6 +71,11 @@ export class ExchangeSchedule {
   fullNow(nowMs: number): void {
     this.#wantsFull = true;
     this.now(nowMs);
+  }
+
+  /** Asks for another exchange unless one completes first. The delay doubles with each call. */
+  retryUnlessComplete(nowMs: number): void {
+    this.#retryMs = nowMs + SOON_MS * 2 ** this.#retries++;
   }
 
   /** Asks for an exchange one to two seconds after this turn. */
@@ -101,6 +109,7 @@ export class ExchangeSchedule {
 
   noteFinished(nowMs: number, { needsFull, isOpener, isComplete, stats }: ExchangeReport): void {
     this.#wantsFull ||= needsFull;
+    if (isComplete) this.#retryMs = NEVER;
     if (!isOpener) return;
     if (!isComplete) this.noteChange(nowMs);
     // Replicas with different secrets ask for a full comparison every time, so only the first request is urgent.

@@ -8,7 +8,7 @@ import { copyEntry, isOwnerWriter, KEY_SPACE, nodeOf } from '../store/record.ts'
 import type { Arrival } from '../store/store-types.ts';
 import { BODY, RECORDS } from './body.ts';
 import type { ClusterClock } from './cluster-clock.ts';
-import type { ComparisonsPort } from './comparisons.ts';
+import { type ComparisonsPort, STALLED_MS } from './comparisons.ts';
 import { DeletionHistory } from './deletion-history.ts';
 import { ExchangeSchedule } from './exchange-schedule.ts';
 import { type ExchangeMode, type ExchangeReport, Exchanges, type Opening, type Reported } from './exchanges.ts';
@@ -551,12 +551,21 @@ export class Replica {
   }
 
   #exchangeWithAny(nowMs: number): void {
-    const isRoutine = this.#schedule.take(nowMs, this.#slowdownMax()) === 'routine' && this.#initialSync.hasFinishedAny;
+    const isRoutine = this.#schedule.take(nowMs, this.#slowdownMax()) === 'routine';
     const peer = this.#partner();
     if (peer === undefined) return;
     const isOnRing = this.#options.isBuiltIn && this.spreader.isRepaired && this.#uncompared !== this.checksum;
-    if (isRoutine && isOnRing && !this.#replicaPeers.isRemote(peer)) return;
+    if (!this.#initialSync.hasFinishedAny) this.#exchangeFirst(nowMs, peer);
+    else if (!isRoutine || !isOnRing || this.#replicaPeers.isRemote(peer)) this.exchange(nowMs, peer);
+  }
+
+  /** A new replica must not stay empty for a whole interval because its first partner has just failed. */
+  #exchangeFirst(nowMs: number, drawn: string): void {
+    const isStalled = (name: string): boolean =>
+      this.#exchanges.hasExchangeWith(name) && nowMs - this.#exchanges.activeMs(name) >= STALLED_MS;
+    const peer = (isStalled(drawn) && this.#replicaPeers.names.find((name) => !isStalled(name))) || drawn;
     this.exchange(nowMs, peer);
+    if (this.#exchanges.hasExchangeWith(peer)) this.#schedule.retryUnlessComplete(nowMs);
   }
 
   #partner(): string | undefined {
