@@ -13,6 +13,8 @@ const PROXY_PORT = 40_001;
 const PIECE_BYTES = 65_536;
 /** The first retransmission timeout of Linux, ms. It doubles with each attempt. */
 const RETRANSMIT_MS = 200;
+/** When the TCP keepalive of a persistent stream finds out about a close that the network has dropped, ms. */
+const KEEPALIVE_MS = 30_000;
 
 type Connected = (outcome: StreamConnection | Error) => void;
 
@@ -117,6 +119,7 @@ class SimStream implements StreamConnection {
   /** True after destroy(): this side has closed both directions, and refuses incoming data. */
   #isDestroyed = false;
   #hasHeardEnd = false;
+  #hasKeepalive = false;
   #onData: (chunk: Uint8Array) => void = () => {};
   #onEnd: (error: Error | undefined) => void = () => {};
 
@@ -148,6 +151,10 @@ class SimStream implements StreamConnection {
 
   onEnd(handler: (error: Error | undefined) => void): void {
     this.#onEnd = handler;
+  }
+
+  persist(): void {
+    this.#hasKeepalive = true;
   }
 
   write(bytes: Uint8Array, sent?: () => void): void {
@@ -202,6 +209,8 @@ class SimStream implements StreamConnection {
       }
       this.#unsent?.push(what);
       this.#isSilent = true;
+      if (this.#isEnded && other.#hasKeepalive)
+        other.#at(this.#timeline.nowMs + KEEPALIVE_MS, () => other.#hearEnd(systemError('ECONNRESET')));
       return;
     }
     const { nowMs } = this.#timeline;

@@ -1,3 +1,4 @@
+import { SEED_WATCHERS } from '../../driver/seed-watch.ts';
 import { asIs, defined, type Overrides, readOptions } from '../../util/options.ts';
 import { Prng } from '../../util/prng.ts';
 import { STATUS } from '../../wire/constants.ts';
@@ -43,6 +44,7 @@ const DEATH_MS = { fast: 3000, lan: 90_000 } as const;
 const AFTERMATH_MS = { fast: 5000, lan: 30_000 } as const;
 const ZONE_DELAY_MS = 30;
 const LOOK_MS = 100;
+const SEEDS = 2;
 const SERVICE = 'web';
 
 export function drawCut(seed: number): Cut {
@@ -79,7 +81,7 @@ export async function runCutTrial(
   const trial = new CutTrial(simulation, cut, new Prng(seed));
   const error: unknown = await trial
     .run()
-    .then(() => checkIdleAsync(simulation, { messages: 1 + relayMessages(cut.zones) }))
+    .then(() => checkIdleAsync(simulation, { messages: 1 + relayMessages(cut.zones) + trial.seedMessages }))
     .catch((thrown: unknown) => thrown);
   trial.end.abort();
   return {
@@ -92,6 +94,8 @@ export async function runCutTrial(
 
 class CutTrial {
   healMs = 0;
+  /** The refused connections to a dead seed, as messages per member and second. They go on while it is missing. */
+  seedMessages = 0;
   readonly boundMs: number;
   /** Aborts the trial's registry watches, which would otherwise keep virtual time running. */
   readonly end = new AbortController();
@@ -123,6 +127,8 @@ class CutTrial {
     const kill = (): void => {
       if (victim === undefined) return;
       faulty.add(victim);
+      if (this.#cut.hasSeeds && names.indexOf(victim) < SEEDS)
+        this.seedMessages = (2 * SEED_WATCHERS) / (names.length - 1);
       simulation.crash(victim, { closeSockets: random.below(2) === 0 });
     };
     for (let left = times; left > 0; left--) {
@@ -167,7 +173,7 @@ class CutTrial {
     });
     for (const name of names)
       simulation.addNode(name, {
-        ...(hasSeeds && { seeds: names.slice(0, 2) }),
+        ...(hasSeeds && { seeds: names.slice(0, SEEDS) }),
         ...(zones > 0 && { zone: `z${zoneOf(name)}` }),
       });
     simulation.joinAll();
