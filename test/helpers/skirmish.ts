@@ -5,7 +5,7 @@ import { Simulation } from '../../src/sim/index.ts';
 import { rejectAt, stopProxy } from '../../src/sim/network/middleboxes.ts';
 import { Prng } from '../../src/util/prng.ts';
 
-export function playSkirmish(seed: number): void {
+export function playSkirmish(seed: number, sizes = [2, 2, 3, 4, 6, 9]): void {
   const random = new Prng(seed);
   const pick = <T>(...values: T[]): T => values[random.below(values.length)] as T;
   const sim = new Simulation({ seed, history: 0 });
@@ -15,7 +15,7 @@ export function playSkirmish(seed: number): void {
     const tuning = size > 1 && random.unit() < plainShare ? { ...tuningOf('lan'), extensions: pick(true, false) } : {};
     return sim.addNode(`n${size}`, { tuning, seeds: size > 0 ? ['n0'] : [] });
   };
-  for (let count = pick(2, 2, 3, 4, 6, 9); count > 0; count--) add();
+  for (let count = pick(...sizes); count > 0; count--) add();
   sim.joinAll();
   const lossy = (isHit: (hop) => boolean) => {
     const [ratio, hitsStreams] = [pick(1, 1, 0.7), pick(true, false)];

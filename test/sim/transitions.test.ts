@@ -5,15 +5,22 @@ import { LONG } from '../helpers/long.ts';
 import { playSkirmish } from '../helpers/skirmish.ts';
 
 /** These seeds take all rows together. When the detector has changed, the test searches further. */
-const SEEDS = [1, 4, 6, 8, 30, 47, 59, 67, 69, 82, 102, 123, 130, 149];
+const SEEDS = [1, 4, 6, 8, 30, 47, 59, 67, 69, 102, 123, 130, 361];
+/** Some rows need more accusations at once than a small cluster has members. */
+const LARGE = { sizes: [24], seeds: [8, 9] };
 
 it('the simulator takes every transition of the failure detector', LONG, () => {
-  const untaken = () =>
-    STATE_MACHINES.flatMap(({ name, transitions }) =>
-      transitions.filter(({ count }) => count === 0).map(({ from, event }) => `${name}: ${from}, ${event}`),
-    );
+  // The counts include the other test files that this worker has run.
+  const rows = STATE_MACHINES.flatMap(({ name, transitions }) =>
+    transitions.map((row) => ({ name: `${name}: ${row.from}, ${row.event}`, row, before: row.count })),
+  );
+  const untaken = () => rows.filter(({ row, before }) => row.count === before).map(({ name }) => name);
   for (const seed of SEEDS) playSkirmish(seed);
-  for (let seed = 1; seed <= 2000 && untaken().length > 0; seed++) playSkirmish(seed);
+  for (const seed of LARGE.seeds) playSkirmish(seed, LARGE.sizes);
+  for (let seed = 1; seed <= 2000 && untaken().length > 0; seed++) {
+    playSkirmish(seed);
+    if (seed % 10 === 0) playSkirmish(seed, LARGE.sizes);
+  }
   expect(untaken()).toEqual([]);
 });
 
