@@ -7,6 +7,7 @@ import { LatencyRecorder } from '../util/latency.ts';
 import { RateCounter } from '../util/rate-counter.ts';
 import type { Context } from './context.ts';
 import { shardOfKey } from './hosts.ts';
+import { LastOwners } from './last-owners.ts';
 import { asVersion1, asVersion2, encodeCall, RESULT } from './messages.ts';
 import { decodeThrown, remoteError } from './remote-error.ts';
 
@@ -60,8 +61,7 @@ export class Caller {
   readonly recentErrors = new RateCounter(RECENT_MS);
   readonly failedByCode: Partial<Record<ErrorCode, number>> = {};
   readonly #context: Context;
-  /** The host that answered last, by shard. */
-  readonly #owners = new Map<number, string>();
+  readonly #owners: LastOwners;
   readonly #calls = new Set<Call>();
   /** One listener for each signal, however many calls share it. */
   readonly #bySignal = new Map<AbortSignal, { readonly calls: Set<Call>; readonly abort: () => void }>();
@@ -69,6 +69,7 @@ export class Caller {
 
   constructor(context: Context) {
     this.#context = context;
+    this.#owners = new LastOwners(context);
   }
 
   ask(key: string, data: Uint8Array, settings: CallSettings): Promise<unknown> {
@@ -133,6 +134,15 @@ export class Caller {
     const { hosts, port } = this.#context;
     const { view } = hosts;
     call.id = shardOfKey(call.key, view.count ?? 1);
+    const race = hint === undefined && this.#owners.race(call.id, call.beganMs);
+    if (race) {
+      call.why = 'neither its last owner nor its next one has replied';
+      void race.then((host) => {
+        this.#owners.set(call.id, host, call.beganMs);
+        if (this.#calls.has(call)) this.#try(call, host);
+      });
+      return;
+    }
     const known = ++call.tries % TARGET_TRY === 0 ? undefined : (hint ?? this.#owners.get(call.id));
     const isUsable = known !== undefined && (view.host(known) ?? port.member(known)) !== undefined;
     const host = isUsable ? known : (view.target(call.id) ?? view.predecessor(call.id, ''))?.name;
@@ -149,7 +159,7 @@ export class Caller {
   #hear(call: Call, outcome: Outcome): void {
     call.request = undefined;
     if (outcome instanceof Uint8Array && outcome[0] === RESULT.answer) {
-      this.#owners.set(call.id, call.host);
+      this.#owners.set(call.id, call.host, call.beganMs);
       this.#end(call);
       const { hooks } = call.settings;
       try {
