@@ -27,6 +27,8 @@ const LATE_MS = 1000;
 export const FORGET_MS = 3_600_000;
 /** When more zones than this are tracked, unreachable zones without living members are forgotten. */
 export const ZONE_LINKS_MAX = 128;
+/** During an outage, all members together ask the relays at most about this often per second whether it still lasts. */
+const POLLS_PER_SECOND = 10;
 /** Longer round trips are discarded, ms. */
 const ROUND_TRIP_MAX_MS = 60_000;
 
@@ -117,12 +119,14 @@ class ZoneWatch implements Layer {
       }
     }
     this.#wasRelay = rank >= 0;
+    const isAnyLost = others.some((zone) => this.#zones.lost.has(zone));
+    if (isAnyLost) this.#repairEpochs(nowMs);
     if (rank < 0) return;
     for (const relay of this.#zones.relays(own)) {
       if (relay === this.#port.self) continue;
       this.#send(nowMs, ZONE_MESSAGE.request, relay, nowMs);
       // A relay that has started during an outage must learn when the outage began.
-      if (others.some((zone) => this.#zones.lost.has(zone))) this.#sendReports(nowMs, relay);
+      if (isAnyLost) this.#sendReports(nowMs, relay);
     }
     this.#exchangeIfDue(nowMs, own, rank);
     for (const zone of others) {
@@ -177,17 +181,30 @@ class ZoneWatch implements Layer {
       this.#port.send(relay, Uint8Array.of(ZONE_MESSAGE.ask), { isBare: true });
   }
 
+  /** A member that is cut off or paused misses the gossip about the start of an outage, or about its end. */
+  #repairEpochs(nowMs: number): void {
+    const port = this.#port;
+    if (this.#wasRelay) for (const member of port.sample(1)) this.#sendReports(nowMs, member);
+    else if (port.random() * port.view.digest().count < POLLS_PER_SECOND) {
+      const relays = this.#zones.relays(this.#zones.own);
+      const relay = relays[this.#round % relays.length];
+      if (relay) port.send(relay, Uint8Array.of(ZONE_MESSAGE.ask), { isBare: true });
+    }
+  }
+
   #sendReports(nowMs: number, to: MemberRef): void {
     this.#port.send(to, encodeLinkReports({ reports: this.#reports(nowMs) }), { isBare: true });
   }
 
   #receiveLinkReports(nowMs: number, from: MemberRef, zone: string, { reports }: LinkReports): void {
-    // others() searches the whole member table, so call it only if a report says that a zone is lost (an odd epoch).
-    const isAnyLost = [...reports.values()].some(({ linkEpoch }) => linkEpoch % 2 === 1);
+    // others() searches the whole member table, so call it only if a zone is lost here, or in a report (an odd epoch).
+    const isAnyLost = this.#zones.lost.size > 0 || [...reports.values()].some(({ linkEpoch }) => linkEpoch % 2 === 1);
     for (const name of isAnyLost ? this.#zones.others() : []) {
       const report = reports.get(hashOf(name));
-      if (!report || report.linkEpoch % 2 === 0 || zone !== this.#zones.own) continue;
-      this.#receiveState(nowMs, zone, { kind: ZONE_MESSAGE.state, linkEpoch: report.linkEpoch, zone: name });
+      if (!report || zone !== this.#zones.own) continue;
+      const linkEpoch = report.linkEpoch % 2 === 1 ? report.linkEpoch : this.#links.get(name)?.epochOfReturn(report);
+      if (linkEpoch === undefined) continue;
+      this.#receiveState(nowMs, zone, { kind: ZONE_MESSAGE.state, linkEpoch, zone: name });
       this.#links.get(name)?.onReported(nowMs, report);
     }
     this.#inquiry.onAnswer(from, reports);

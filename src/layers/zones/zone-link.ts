@@ -141,6 +141,16 @@ export class ZoneLink {
     return true;
   }
 
+  /**
+   * Takes a relay's report that the zone is reachable, and returns the epoch that ends our outage, if any. A lower
+   * epoch than ours counts only if that relay hears the zone: the outage was then ours, on one side of a partition.
+   */
+  epochOfReturn({ linkEpoch, lagMs, roundTripMs }: ZoneLinkReport): number | undefined {
+    if (!this.isLost) return undefined;
+    if (linkEpoch > this.linkEpoch) return linkEpoch;
+    return lagMs === 0 && roundTripMs !== undefined ? this.linkEpoch + 1 : undefined;
+  }
+
   /** Adopts the start of an outage from a relay's report, because the outage may be older than this process. */
   onReported(nowMs: number, { linkEpoch, lagMs }: ZoneLinkReport): void {
     if (!this.isLost || linkEpoch !== this.linkEpoch) return;
