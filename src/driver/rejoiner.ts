@@ -42,8 +42,8 @@ export class Rejoiner {
    * if none has. Other members that failed around that time or later may be back too, so the next quick round pings
    * our share of them.
    *
-   * If we had to refute an accusation, we were probably cut off ourselves. The current time then counts as such a
-   * failure time.
+   * If we had to refute an accusation or were declared dead, we were probably cut off ourselves. The current time then
+   * counts as such a failure time.
    */
   #absentSinceMs = Number.POSITIVE_INFINITY;
   /**
@@ -51,7 +51,7 @@ export class Rejoiner {
    * declared others dead.
    */
   #refutations = 0;
-  #refutedMs = Number.NEGATIVE_INFINITY;
+  #returnedMs = Number.NEGATIVE_INFINITY;
   #isStopped = false;
 
   constructor(port: RejoinPort, seeds?: Seeds) {
@@ -70,6 +70,8 @@ export class Rejoiner {
     if (this.#isStopped) return;
     this.seeds?.onEvent(event);
     if (event.type === 'join') this.#onJoin(event.member);
+    // Members that have reaped us give us no accusation to refute, but they still send their notice.
+    if (event.type === 'rejoined') this.#onOwnReturn();
     this.#failed.onEvent(event, this.#port.clock.now());
     if (this.#cancelRound === undefined && this.hasFailed) this.#planRound();
     if (event.type === 'dead') this.#onFailure();
@@ -100,6 +102,11 @@ export class Rejoiner {
     this.#absentSinceMs = Math.min(this.#absentSinceMs, failedMs);
   }
 
+  #onOwnReturn(): void {
+    this.#returnedMs = this.#port.clock.now();
+    if (this.hasFailed) this.#absentSinceMs = Math.min(this.#absentSinceMs, this.#returnedMs);
+  }
+
   #onFailure(): void {
     const nowMs = this.#port.clock.now();
     const isPlanned = this.#cancelQuick !== undefined && nowMs - this.#failedMs <= QUICK_MS * QUICK_ROUNDS;
@@ -121,13 +128,10 @@ export class Rejoiner {
     this.#cancelQuick = clock.after(rejoinPauseMs(pauseMs, prng), () => {
       this.#planQuick();
       const { refutations } = engine.stats;
-      if (refutations > this.#refutations) {
-        this.#refutedMs = clock.now();
-        this.#absentSinceMs = Math.min(this.#absentSinceMs, clock.now());
-      }
+      if (refutations > this.#refutations) this.#onOwnReturn();
       this.#refutations = refutations;
       // After our own absence, we may be the only one that lists these members as failed.
-      const seekers = clock.now() - this.#refutedMs < QUICK_MS * QUICK_ROUNDS ? 1 : engine.aliveCount;
+      const seekers = clock.now() - this.#returnedMs < QUICK_MS * QUICK_ROUNDS ? 1 : engine.aliveCount;
       const recent = this.#failed.since(this.#absentSinceMs - QUICK_MS * QUICK_ROUNDS, prng, seekers);
       this.#absentSinceMs = Number.POSITIVE_INFINITY;
       this.#ping(recent.length > 0 ? recent.slice(-SOUGHT_AT_ONCE) : this.#failed.some(prng, engine.aliveCount));

@@ -27,7 +27,11 @@ interface Ended {
   readonly isScreened: boolean;
   /** False after a silent failure, which may have been a partition, until the process has ignored our pings. */
   isCertain: boolean;
+  /** The last known sender of a stale row. It is told as soon as the end is certain. */
+  sender?: Address | number;
 }
+
+type Named = readonly [name: Uint8Array, ended: Ended];
 
 /** Holds an update back, and applies it if its member answers a ping. */
 type Validate = (nowMs: number, record: RecordView, onSilence: () => void) => void;
@@ -70,21 +74,27 @@ export class EndedProcesses {
   /** Refuses the stale ones among the records [first, first + count). `sender` may be a slot, -1 = unknown. */
   screen(nowMs: number, sender: Address | number, codec: PacketCodec, first: number, count: number): void {
     if (!this.#ended) return;
-    const ends = new UpdateBatch();
+    const certain: Named[] = [];
     for (let i = first; i < first + count; i++) {
       const ended = this.#revivedBy(record.of(codec, i));
       if (!ended) continue;
       record.refuse();
+      if (sender !== -1) ended.sender = sender;
+      const node = record.name.slice();
       this.#validate(nowMs, record, () => {
+        if (!ended.isCertain) this.#tell(ended.sender ?? sender, [[node, ended]]);
         ended.isCertain = true;
       });
-      if (!ended.isCertain) continue;
-      const [node, { incarnation }] = [record.name, ended];
-      const from = ended.hasLeft ? node : this.#context.self.name;
-      ends.add(message, 0, encodeDead(message, 0, { incarnation, node, from }));
+      if (ended.isCertain) certain.push([node, ended]);
     }
-    if (ends.isEmpty) return;
-    const { members } = this.#context;
+    if (certain.length > 0) this.#tell(sender, certain);
+  }
+
+  #tell(sender: Address | number, processes: readonly Named[]): void {
+    const { members, self } = this.#context;
+    const ends = new UpdateBatch();
+    for (const [node, { incarnation, hasLeft }] of processes)
+      ends.add(message, 0, encodeDead(message, 0, { incarnation, node, from: hasLeft ? node : self.name }));
     const slot = typeof sender === 'number' ? sender : members.slotAt(sender);
     if (slot >= 0 && members.isUsed(slot)) ends.send(this.#outbox, [slot]);
     else if (typeof sender === 'number') ends.send(this.#outbox, this.#returned().slice(-TOLD_MAX));
