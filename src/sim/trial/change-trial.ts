@@ -266,9 +266,12 @@ class ChangeTrial {
     const victim = bystanders[this.costs.length % bystanders.length] as Cluster;
     if (hasGap) this.#gap = { name: victim.name, untilMs: fromMs + GAP_MS };
     Promise.resolve(change.make()).catch((error: unknown) => this.#problems.push(`${kind}: ${String(error)}`));
+    let isLossy = loss > 0;
     for (let waiting = bystanders; waiting.length > 0 && simulation.nowMs < fromMs + WINDOW_MS - STEP_MS; ) {
       await simulation.runAsync(STEP_MS);
       waiting = waiting.filter((cluster) => !change.hasArrived(cluster));
+      // If the gap hits a slice leader, its whole slice loses the update and has to repair it.
+      isLossy ||= hasGap && change.lastsMs === 0 && simulation.nowMs >= this.#gap.untilMs && waiting.length > 1;
     }
     const ms = Math.round(simulation.nowMs - fromMs);
     await simulation.runAsync(fromMs + WINDOW_MS - simulation.nowMs);
@@ -286,7 +289,7 @@ class ChangeTrial {
     const counted = countsProbes ? packets : beyond(this.#others - others, this.#idleOthers);
     const fixed = (ORIGIN_PACKETS.updates + (countsProbes ? ORIGIN_PACKETS.probes : 0)) * Math.max(1, zones);
     const limit =
-      change.updates * ((loss > 0 ? PACKETS_MAX.lossy : PACKETS_MAX.plain) + fixed / members) +
+      change.updates * ((isLossy ? PACKETS_MAX.lossy : PACKETS_MAX.plain) + fixed / members) +
       (countsProbes && change.hasPoll ? POLL_PACKETS / members : 0);
     if (counted > limit)
       this.#problems.push(`${kind} took ${counted.toFixed(1)} packets each, limit ${limit.toFixed(1)}`);
