@@ -43,7 +43,10 @@ export class Accusations implements AccusationScreen {
     for (let i = first; i < first + count; i++) {
       const { kind, ext, isRefused } = record.of(codec, i);
       if ((kind !== MESSAGE.dead && kind !== MESSAGE.suspect) || isRefused) continue;
-      if (isFromMember && kind === MESSAGE.dead && (ext & EVIDENCE.confirmed) !== 0) continue;
+      if (isFromMember && kind === MESSAGE.dead && (ext & EVIDENCE.confirmed) !== 0) {
+        this.#membership.onConfirmedDeath(record);
+        continue;
+      }
       const slot = this.#accused();
       if (slot < 0) continue;
       if (kind === MESSAGE.dead && record.isFrom(record.name)) {

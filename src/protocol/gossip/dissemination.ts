@@ -1,6 +1,6 @@
 import { LANE } from '../../kernels/contract.ts';
 import type { Address } from '../../util/address.ts';
-import { MESSAGE, STATUS } from '../../wire/constants.ts';
+import { EVIDENCE, MESSAGE, STATUS } from '../../wire/constants.ts';
 import { encodeAliveAgain, encodeDead, encodeSuspect } from '../../wire/messages.ts';
 import { transmitLimit } from '../base/math.ts';
 import type { UpdateQueue } from '../packets/update-queue.ts';
@@ -128,6 +128,20 @@ export class Dissemination {
   forwardToSlice(slot: number): void {
     const route = this.#route(this.#urgent.covers(slot) ? URGENCY.passedOn : URGENCY.none);
     if ((route & ROUTE.slice) !== 0) this.announceMember(slot, route);
+  }
+
+  /**
+   * A slice leader forwards a confirmed death that it knows only as unconfirmed, although its table sees no change. It
+   * may have learned of the death while it was cut off from its slice.
+   */
+  forwardConfirmation(record: RecordView): void {
+    if ((this.#route(URGENCY.passedOn) & ROUTE.slice) === 0) return;
+    const { members } = this.#context;
+    const slot = members.find(record.name);
+    if (slot < 0 || members.status(slot) !== STATUS.dead || members.incarnation(slot) !== record.number) return;
+    if ((members.evidence(slot) & EVIDENCE.confirmed) !== 0) return;
+    members.confirmDeath(slot);
+    this.announceAccusation(MESSAGE.dead, slot, record.number, record.from, URGENCY.passedOn);
   }
 
   /**

@@ -207,6 +207,11 @@ export class Membership {
     return members.status(slot) === STATUS.left;
   }
 
+  /** Call this with a member's confirmed dead message, before the table merges it. */
+  onConfirmedDeath(record: RecordView): void {
+    this.#updates.forwardConfirmation(record);
+  }
+
   /** Applies validated messages, many in each call of the table. Each is copied before the next is requested. */
   learn(nowMs: number, messages: Iterable<Uint8Array>): void {
     const { codec } = this.#context.kernels;

@@ -167,6 +167,12 @@ export class TableView {
   evidence(slot: number): number {
     return (this.#kernels.table.u8[this.#at(slot) + ROW.flags] as number) & ROW_FLAG.evidence;
   }
+
+  confirmDeath(slot: number): void {
+    const { u8 } = this.#kernels.table;
+    const at = this.#at(slot) + ROW.flags;
+    u8[at] = (u8[at] as number) | EVIDENCE.confirmed;
+  }
   statusSinceMs(slot: number): number {
     const { table } = this.#kernels;
     if (this.#arena !== table.arena) {
