@@ -266,12 +266,14 @@ class ChangeTrial {
     const victim = bystanders[this.costs.length % bystanders.length] as Cluster;
     if (hasGap) this.#gap = { name: victim.name, untilMs: fromMs + GAP_MS };
     Promise.resolve(change.make()).catch((error: unknown) => this.#problems.push(`${kind}: ${String(error)}`));
+    // If the gap hits a slice leader, its whole slice loses the update and has to repair it. Several members that still
+    // wait after the gap show this, unless the change itself or a WAN link delays them.
+    const showsLeaderGap = hasGap && change.lastsMs === 0 && zones === 0;
     let isLossy = loss > 0;
     for (let waiting = bystanders; waiting.length > 0 && simulation.nowMs < fromMs + WINDOW_MS - STEP_MS; ) {
       await simulation.runAsync(STEP_MS);
       waiting = waiting.filter((cluster) => !change.hasArrived(cluster));
-      // If the gap hits a slice leader, its whole slice loses the update and has to repair it.
-      isLossy ||= hasGap && change.lastsMs === 0 && simulation.nowMs >= this.#gap.untilMs && waiting.length > 1;
+      isLossy ||= showsLeaderGap && simulation.nowMs >= this.#gap.untilMs && waiting.length > 1;
     }
     const ms = Math.round(simulation.nowMs - fromMs);
     await simulation.runAsync(fromMs + WINDOW_MS - simulation.nowMs);
