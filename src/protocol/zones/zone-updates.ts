@@ -27,6 +27,11 @@ export class ZoneUpdates {
   readonly #zones: Zones;
   /** Waiting updates by the slot of their receiver. */
   readonly #waiting = new Map<number, UpdateBatch>();
+  /**
+   * The updates of the last tick, by receiver. If the pause brings no others, they are sent once more: while a relay is
+   * dead, only one copy crosses, and the repair of its loss takes a second or longer.
+   */
+  readonly #repeats = new Map<number, UpdateBatch>();
   #isPaused = false;
   /** The tokens left in the bucket, and when they were counted. */
   #left = MESSAGES_AT_ONCE;
@@ -84,8 +89,15 @@ export class ZoneUpdates {
   /** Sends the queued updates and starts a pause of PAUSE_MS. If none are queued, the next update is sent at once. */
   tick(nowMs: number): void {
     this.#isPaused = this.#waiting.size > 0;
+    if (!this.#isPaused) for (const [slot, batch] of this.#repeats) batch.send(this.#outbox, [slot]);
+    this.#repeats.clear();
     if (!this.#isPaused) return;
-    for (const [slot, batch] of this.#waiting) batch.send(this.#outbox, [slot]);
+    for (const [slot, batch] of this.#waiting) {
+      const repeat = new UpdateBatch();
+      repeat.prepend(batch);
+      // Repeating several packets would double a flood.
+      if (batch.send(this.#outbox, [slot]) === 1) this.#repeats.set(slot, repeat);
+    }
     this.#waiting.clear();
     this.#context.timers.schedule(nowMs + PAUSE_MS, TIMER.zoneUpdates, 0);
   }
