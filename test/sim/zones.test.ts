@@ -113,17 +113,20 @@ test('the update after the death of all three relays of a zone crosses within tw
   expect(sim.until(() => others.every(({ engine }) => engine.member(next)?.stalled), 5000)).toBeLessThan(2000);
 });
 
-test.each([0, 1, 2])('an update crosses at once although relay %i is dead and the first packet is lost', (relay) => {
-  const { sim, lines } = zonedCluster({ sizes: [6, 6], lineMs: LINE_MS });
-  sim.run(5000);
-  sim.crash(`rome-${relay}`);
-  lines.loss = 1;
-  sim.act('rome-5', (engine, nowMs) => engine.setStalled(nowMs, true));
-  sim.run(10);
-  lines.loss = 0;
-  const others = sim.up.filter(({ name }) => zoneOfName(name) === 'paris');
-  expect(sim.until(() => others.every(({ engine }) => engine.member('rome-5').stalled), 5000)).toBeLessThan(200);
-});
+test.each([0, 1, 2])(
+  'an update crosses in a second although relay %i is dead and the first packet is lost',
+  (relay) => {
+    const { sim, lines } = zonedCluster({ sizes: [6, 6], lineMs: LINE_MS });
+    sim.run(5000);
+    sim.crash(`rome-${relay}`);
+    lines.loss = 1;
+    sim.act('rome-5', (engine, nowMs) => engine.setStalled(nowMs, true));
+    sim.run(10);
+    lines.loss = 0;
+    const others = sim.up.filter(({ name }) => zoneOfName(name) === 'paris');
+    expect(sim.until(() => others.every(({ engine }) => engine.member('rome-5').stalled), 5000)).toBeLessThan(1000);
+  },
+);
 
 test.each([1, 5])('a relay in a zone of %i gives up its role while it is stalled, and then resumes it', (size) => {
   const { sim, lines } = zonedCluster({ sizes: [3, size], lineMs: LINE_MS, tuning: { pushPullIntervalMs: 0 } });

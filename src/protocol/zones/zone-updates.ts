@@ -15,6 +15,8 @@ const MESSAGES_PER_SECOND = 200;
 const MESSAGES_AT_ONCE = 2000;
 /** Each update goes to this many relays in every other zone. A different relay of our zone sends each copy. */
 const COPIES = 2;
+/** A relay's failure is normally known within this time, ms. */
+const DETECTION_MS = 1000;
 
 /**
  * Forwards our zone's updates to the other zones. The relays share the work: a hash of the name of the update's subject
@@ -27,11 +29,8 @@ export class ZoneUpdates {
   readonly #zones: Zones;
   /** Waiting updates by the slot of their receiver. */
   readonly #waiting = new Map<number, UpdateBatch>();
-  /**
-   * The updates of the last tick, by receiver. If the pause brings no others, they are sent once more: while a relay is
-   * dead, only one copy crosses, and the repair of its loss takes a second or longer.
-   */
-  readonly #repeats = new Map<number, UpdateBatch>();
+  /** The updates that were sent last, by receiver, with the time and with our zone's relays at that time. */
+  #last: { batches: Map<number, UpdateBatch>; atMs: number; relays: readonly number[] } | undefined;
   #isPaused = false;
   /** The tokens left in the bucket, and when they were counted. */
   #left = MESSAGES_AT_ONCE;
@@ -55,23 +54,26 @@ export class ZoneUpdates {
     const ours = this.#zones.relays(this.#zones.own);
     const rank = ours.indexOf(members.selfSlot);
     if (rank < 0 || !this.#mayPass(timers.nowMs)) return;
+    if (bytes[start] === MESSAGE.dead) this.#repeatIfRelay(timers.nowMs, slot);
     const first = members.ringPosition(slot);
     for (const theirs of this.#zones.others().values()) {
       for (let copy = 0; copy < Math.min(COPIES, Math.max(ours.length, theirs.length)); copy++) {
         if ((first + copy) % ours.length !== rank) continue;
-        const to = theirs[(first + copy) % theirs.length] as number;
-        let batch = this.#waiting.get(to);
-        if (batch === undefined) {
-          batch = new UpdateBatch();
-          this.#waiting.set(to, batch);
-        }
-        batch.add(bytes, start, end);
+        batchOf(this.#waiting, theirs[(first + copy) % theirs.length] as number).add(bytes, start, end);
       }
     }
     if (this.#waiting.size > 0 && !this.#isPaused) {
       this.#isPaused = true;
       timers.schedule(timers.nowMs, TIMER.zoneUpdates, 0);
     }
+  }
+
+  /** A relay that had already failed did not send its copy of our last updates, so we send a second one. */
+  #repeatIfRelay(nowMs: number, deadSlot: number): void {
+    const last = this.#last;
+    if (!last?.relays.includes(deadSlot) || nowMs - last.atMs > DETECTION_MS) return;
+    for (const [to, batch] of last.batches) batchOf(this.#waiting, to).prepend(batch);
+    this.#last = undefined;
   }
 
   #mayPass(nowMs: number): boolean {
@@ -89,16 +91,20 @@ export class ZoneUpdates {
   /** Sends the queued updates and starts a pause of PAUSE_MS. If none are queued, the next update is sent at once. */
   tick(nowMs: number): void {
     this.#isPaused = this.#waiting.size > 0;
-    if (!this.#isPaused) for (const [slot, batch] of this.#repeats) batch.send(this.#outbox, [slot]);
-    this.#repeats.clear();
     if (!this.#isPaused) return;
+    this.#last = { batches: new Map(), atMs: nowMs, relays: [...this.#zones.relays(this.#zones.own)] };
     for (const [slot, batch] of this.#waiting) {
-      const repeat = new UpdateBatch();
-      repeat.prepend(batch);
       // Repeating several packets would double a flood.
-      if (batch.send(this.#outbox, [slot]) === 1) this.#repeats.set(slot, repeat);
+      if (batch.bytes <= this.#outbox.updateCapacity) batchOf(this.#last.batches, slot).prepend(batch);
+      batch.send(this.#outbox, [slot]);
     }
     this.#waiting.clear();
     this.#context.timers.schedule(nowMs + PAUSE_MS, TIMER.zoneUpdates, 0);
   }
+}
+
+function batchOf(batches: Map<number, UpdateBatch>, slot: number): UpdateBatch {
+  const batch = batches.get(slot) ?? new UpdateBatch();
+  batches.set(slot, batch);
+  return batch;
 }
