@@ -15,10 +15,11 @@ const settle = () => new Promise((resolve) => setImmediate(resolve));
 const thread = (name) =>
   new Promise((resolve, reject) => {
     const worker = new Worker(new URL(import.meta.url), { argv: [name] });
-    worker.once('message', (message) => resolve({ worker, message }));
+    // 'exit' can follow the message at once, before any promise continues.
+    const ended = new Promise((onExit) => worker.once('exit', onExit));
+    worker.once('message', (message) => resolve({ worker, message, ended }));
     worker.once('error', reject);
   });
-const ended = (worker) => new Promise((resolve) => worker.once('exit', resolve));
 const expectSame = (got, expected, what) => {
   if (got !== expected) throw new Error(`${what}: ${got} is not ${expected}`);
 };
@@ -75,12 +76,12 @@ const stages = {
     process.exit(0);
   },
   'worker ended by itself': async () => {
-    const { worker } = await thread('used in a thread');
-    expectSame(await ended(worker), 0, 'exit code');
+    const { ended } = await thread('used in a thread');
+    expectSame(await ended, 0, 'exit code');
   },
   'worker exits inside': async () => {
-    const { worker } = await thread('exit in a thread');
-    expectSame(await ended(worker), 0, 'exit code');
+    const { ended } = await thread('exit in a thread');
+    expectSame(await ended, 0, 'exit code');
   },
   'worker terminated, its memory goes on': async () => {
     const { worker, message } = await thread('endless');
