@@ -1,12 +1,12 @@
 // `make watchers`: what writes cost an agent whose blocking queries watch other keys, and how its DNS fares meanwhile.
 // Exits with 1 when the agent takes more than a tenth of a core, or DNS's p99 is more than twice its idle value.
 // The lookups cost more than the writes, so the CPU time is judged without them. The p99 is the median of three rounds.
-import { type ChildProcess, fork, spawn } from 'node:child_process';
+import { type ChildProcess, execFileSync, fork, spawn } from 'node:child_process';
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { Agent, type IncomingMessage, request } from 'node:http';
-import { constants, loadavg, setPriority, tmpdir } from 'node:os';
+import { loadavg, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -52,6 +52,14 @@ async function startAgent(name: string, ...flags: string[]): Promise<number> {
     });
   });
   return child.pid as number;
+}
+
+/**
+ * A process that stands for another host must not take the CPU from the measured agent or its DNS client. A nice value
+ * is not enough: it applies to one thread, which may still finish its time slice.
+ */
+function yieldCpu(pid: number): void {
+  execFileSync('chrt', ['--all-tasks', '--idle', '--pid', '0', `${pid}`]);
 }
 
 /** Resolves with the index of the answer. */
@@ -118,6 +126,7 @@ try {
   await inBatches(FOLDERS * KEYS_PER_FOLDER, (i) => ask('PUT', `/v1/kv/app-${i % FOLDERS}/${i}`, 'x'.repeat(100)));
   resolver.connect(dns, '127.0.0.1');
   await once(resolver, 'connect');
+  yieldCpu(replica);
   const idle = await measurePhase(pid);
 
   const watchers: Promise<unknown>[] = [];
@@ -130,8 +139,7 @@ try {
   const writer = fork(new URL('kv-writer.ts', import.meta.url), [`${http}`, `${WRITES_PER_SECOND}`]);
   children.unshift(writer);
   await once(writer, 'message', { signal: AbortSignal.timeout(60_000) });
-  // These stand for other hosts, so they must not take the CPU from the measured agent or its DNS client.
-  for (const other of [replica, writer.pid as number]) setPriority(other, constants.priority.PRIORITY_LOW);
+  yieldCpu(writer.pid as number);
   const loaded = await measurePhase(pid);
   if (writer.exitCode !== null) throw new Error('a write has failed');
   await Promise.all([ask('PUT', '/v1/kv/app-0/new', ''), watchers[0]]);
