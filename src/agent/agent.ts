@@ -91,7 +91,7 @@ export class Agent implements AgentContext {
     });
     this.catalog = new Catalog(
       cluster,
-      searched.then(() => (isTransient(settings.values) ? undefined : firstContact(cluster, systemClock(true)))),
+      isTransient(settings.values) ? searched : firstContact(cluster, systemClock(true), searched),
     );
     this.programs = new Programs(cluster, systemClock(true));
     this.shards = new ShardHealth(cluster, systemClock(true));

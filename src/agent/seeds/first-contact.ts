@@ -1,4 +1,4 @@
-import type { Cluster } from '../../index.ts';
+import type { Cluster, Member } from '../../index.ts';
 import type { Clock } from '../../util/clock.ts';
 
 /**
@@ -7,22 +7,38 @@ import type { Clock } from '../../util/clock.ts';
  */
 export const ALONE_MS = 2500;
 
-/** Resolves when another member is known, or when none has come within ALONE_MS. */
-export function firstContact(
+/**
+ * Resolves when the seeds have been `searched` and another member is known, or at the latest ALONE_MS after the search.
+ *
+ * Call it before any map is opened. A map learns of later members from their events, and members() can be ahead of
+ * those. So this also waits for the events: without them, synced() would conclude that nobody else has the map.
+ */
+export async function firstContact(
   cluster: Pick<Cluster, 'members' | 'on' | 'off'>,
   clock: Pick<Clock, 'after'>,
+  searched: Promise<void>,
 ): Promise<void> {
-  return new Promise((resolve) => {
-    const end = (): void => {
+  const reported = new Set(cluster.members().map(({ name }) => name));
+  let check: (() => void) | undefined;
+  const onJoin = ({ name }: Member): void => {
+    reported.add(name);
+    check?.();
+  };
+  cluster.on('join', onJoin);
+  await searched;
+  await new Promise<void>((resolve) => {
+    const cancel = clock.after(ALONE_MS, resolve);
+    let awaited: string | undefined;
+    check = () => {
+      // Reading the list at each of a large cluster's events would take quadratic time.
+      if (awaited !== undefined && !reported.has(awaited)) return;
+      const members = cluster.members();
+      awaited = members.findLast(({ name }) => !reported.has(name))?.name;
+      if (awaited !== undefined || members.length === 1) return;
       cancel();
-      cluster.off('join', check);
       resolve();
     };
-    const check = (): void => {
-      if (cluster.members().length > 1) end();
-    };
-    const cancel = clock.after(ALONE_MS, end);
-    cluster.on('join', check);
     check();
   });
+  cluster.off('join', onJoin);
 }

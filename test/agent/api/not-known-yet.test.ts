@@ -1,4 +1,6 @@
 // What an agent answers between its start and its first comparison with another member.
+import { EventEmitter } from 'node:events';
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import { expect, test } from 'vitest';
 import { healthRoutes } from '../../../src/agent/api/health.ts';
 import { waitingUntilKnown } from '../../../src/agent/api/not-known-yet.ts';
@@ -13,7 +15,10 @@ import { fakeContext } from '../fake-context.ts';
 function startAgent(sim, node) {
   const cluster = sim.cluster(node.name);
   const { clock } = node.link;
-  const agent = { ...fakeContext(cluster), catalog: new Catalog(cluster, firstContact(cluster, clock)) };
+  const agent = {
+    ...fakeContext(cluster),
+    catalog: new Catalog(cluster, firstContact(cluster, clock, Promise.resolve())),
+  };
   const known = {
     '/v1/agent/members': () => cluster.members().length,
     '/v1/health/service/:service': () => cluster.registry().instances('web').length,
@@ -61,6 +66,23 @@ test('the first agent of a new cluster answers that there is nothing once nobody
   const sim = new Simulation({ seed: 1 });
   const { answers, readiness } = startAgent(sim, sim.addNode('first'));
   expect([await answers(), readiness(), sim.nowMs]).toEqual([[1, 0, false], 200, ALONE_MS]);
+});
+
+test.each([[['first']], [['first', 'seed']]])('an agent that knew %j waits for pending join events', async (known) => {
+  const members = known.map((name) => ({ name }));
+  const cluster = Object.assign(new EventEmitter(), { members: () => members });
+  let hasJoined = false;
+  void firstContact(cluster, { after: () => () => {} }, Promise.resolve()).then(() => {
+    hasJoined = true;
+  });
+  members.push({ name: 'db' }, { name: 'web' });
+  for (const member of members.slice(-2)) {
+    await nextTurn();
+    expect(hasJoined).toBe(false);
+    cluster.emit('join', member);
+  }
+  await nextTurn();
+  expect([hasJoined, cluster.listenerCount('join')]).toEqual([true, 0]);
 });
 
 test('the dashboard does not call an agent alone that is still joining', () => {
