@@ -10,13 +10,17 @@ import { newestChange } from './newest.mjs';
 const root = fileURLToPath(new URL('..', import.meta.url));
 process.chdir(root);
 const OUT = join(root, 'out', 'interop');
-/** The commit that settled the wire, the last releases without links, actors, alarms and publish(), and the latest. */
+/**
+ * The commit that settled the wire, the last releases without links, actors, alarms and publish(), the first with
+ * publish(), and the latest.
+ */
 const SETTLED = 'eecc2c65a3';
 const EARLIER = '2382bf0';
 const PREVIOUS = '8f92703';
 const RELEASED = '628c7aa1';
 const UNROUTED = 'a49107c7';
-const LATEST = '98bc2e88';
+const ROUTED = '98bc2e88';
+const LATEST = 'd50a9075';
 /** The exit code of scripts/release/build.ts when the history lacks the commit. */
 const EXIT_NO_COMMIT = 3;
 /** From conda-forge. docs/consul.md names these versions. */
@@ -48,7 +52,7 @@ const SUITES = {
       EARLIER: buildVersion(EARLIER),
       PREVIOUS: buildVersion(PREVIOUS),
       RELEASED: buildVersion(RELEASED),
-      ROUTED: buildVersion('98bc2e88'),
+      ROUTED: buildVersion(ROUTED),
       UNROUTED: buildVersion(UNROUTED),
       LATEST: buildVersion(LATEST),
     }),
@@ -110,6 +114,7 @@ const SUITES = {
       ...preparePostgres(),
       FIRST_ACTORS: buildVersion('d7fbcc63'),
       RELEASED: buildVersion(RELEASED),
+      ROUTED: buildVersion(ROUTED),
       LATEST: buildVersion(LATEST),
     }),
   },
@@ -130,11 +135,12 @@ const SUITES = {
 
 const namesOfSuites = (isLong) => Object.keys(SUITES).filter((name) => Boolean(SUITES[name].isLong) === isLong);
 
-const USAGE = `node scripts/interop.mjs [suite...]
+const USAGE = `node scripts/interop.mjs [suite or test file...]
 
 Runs all suites, or some of: ${namesOfSuites(false).join(', ')}
 These take long, and run only when named: ${namesOfSuites(true).join(', ')}
 
+  -t WORDS        only the tests that have these words in their name
   --except        all suites but those named
   --prepare       only install and build what the suites need
   --write         dns, consul: write their part of test/interop/recorded.md
@@ -173,18 +179,25 @@ function parseArguments() {
   ]);
   const all = Object.keys(SUITES);
   try {
-    const { values, positionals: named } = parseArgs({
-      options: { ...Object.fromEntries(flags), 'mixed-ms': { type: 'string', default: '120000' } },
+    const { values, positionals } = parseArgs({
+      options: {
+        ...Object.fromEntries(flags),
+        'mixed-ms': { type: 'string', default: '120000' },
+        words: { type: 'string', short: 't' },
+      },
       allowPositionals: true,
     });
     if (values.help) {
       console.log(USAGE);
       process.exit(0);
     }
+    const suiteOf = (file) => all.find((suite) => file.startsWith(`test/interop/${suite}`));
+    const named = [...new Set(positionals.map((name) => suiteOf(name) ?? name))];
     const unknown = named.find((name) => !all.includes(name));
     if (unknown !== undefined) throw new Error(`unknown suite ${unknown}`);
     return {
       ...values,
+      filesOf: (suite) => positionals.filter((name) => suiteOf(name) === suite),
       suites: values.except || named.length === 0 ? namesOfSuites(false).filter((one) => !named.includes(one)) : named,
     };
   } catch (error) {
@@ -452,7 +465,9 @@ function runSuite({ suite, wrapper }) {
   const env = { ...process.env };
   for (const [name, value] of Object.entries(variables)) env[`INTEROP_${name}`] = value;
   const vitest = join(root, 'node_modules', 'vitest', 'vitest.mjs');
-  const args = ['run', '--config', 'test/interop/vitest.config.ts', `test/interop/${suite}`];
+  const files = options.filesOf(suite);
+  const args = ['run', '--config', 'test/interop/vitest.config.ts'];
+  args.push(...(files.length > 0 ? files : [`test/interop/${suite}`]), ...(options.words ? ['-t', options.words] : []));
   const reporters = ['--reporter=default', '--reporter=json', `--outputFile.json=${file}`];
   const [command, ...before] = [...wrapper, process.execPath];
   // The JSON report lacks unhandled errors, and those of the hooks of a describe(). vitest writes them to stderr.

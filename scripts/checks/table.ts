@@ -1,11 +1,10 @@
 // All checks, by tier and in the order in which they start. schedule.ts explains the fields.
 import { SCENARIOS } from '../../src/loadtest/scenarios.ts';
+import { LAST_RELEASE } from '../release/build.ts';
 import { PURE_FOLDERS } from '../test-folders.ts';
 import { changedFiles, testsOf } from './changes.ts';
 import { ACTORS, CALLS, MAPS, MEMBERSHIP, MESSAGES } from './features.ts';
 import type { Check } from './schedule.ts';
-
-const LAST_RELEASE = '98bc2e88';
 
 /** Takes one of the kinds of `Check.load`, and the timeout in minutes. */
 function row(name: string, load: Check['load'], minutes: number, command = make(name), more?: Partial<Check>): Check {
@@ -122,7 +121,6 @@ function release(): Check[] {
     row('leaves', 'computes', 30, make('leaves', '--core 20 --leaves 500 --only simulated'), engine),
     row('fuzz', 'computes', 60, make('fuzz', '--count 1000000'), product),
     row('fuzz-native', 'computes', 60, make('fuzz-native', '--seconds 5'), { inputs: ['native', 'scripts/fuzz*'] }),
-    row('sim-diff', 'computes', 30, make('sim-diff BASE=HEAD SEEDS=1'), library),
     row('coverage', 'computes', 30, make('coverage', 'test/wire/settled.test.ts'), tests),
 
     // These suites share installations, so they run in turn.

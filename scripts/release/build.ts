@@ -9,6 +9,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
 export const ROOT = fileURLToPath(new URL('../..', import.meta.url));
+export const LAST_RELEASE = 'd50a9075';
 const EXIT_NO_COMMIT = 3;
 
 function lockedPackages(root: string): string[] {
@@ -36,6 +37,16 @@ export function buildCommit(commit: string): string | undefined {
   run(process.execPath, 'scripts/build.mjs');
   writeFileSync(done, '');
   return folder;
+}
+
+/** Builds the commit that `BASE` names in a make target, by default the last release. Exits with 2 when it is none. */
+export function buildBase(name: string | undefined): string {
+  const args = ['rev-parse', '--verify', '--short=8', '--end-of-options', `${name || LAST_RELEASE}^{commit}`];
+  const { status, stdout } = spawnSync('git', args, { cwd: ROOT, encoding: 'utf8' });
+  const folder = status === 0 ? buildCommit(stdout.trim()) : undefined;
+  if (folder !== undefined) return folder;
+  console.error(`BASE: expected a commit in this history, got ${JSON.stringify(name || LAST_RELEASE)}`);
+  process.exit(2);
 }
 
 if (process.argv[1] === fileURLToPath(import.meta.url)) {

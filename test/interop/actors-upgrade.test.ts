@@ -138,8 +138,8 @@ test('a store of 0.5.0 keeps working when its foreign key is removed, and does n
   const server = await startPostgres();
   const pool = new Pool({ connectionString: server.url }).on('error', () => {});
   onTestFinished(() => server.remove());
-  const latest = await actorsOf('INTEROP_LATEST');
-  const [old, ours, restarted] = [latest, current, latest].map((release) => patient(release.postgresStore(pool)));
+  const earlier = await actorsOf('INTEROP_ROUTED');
+  const [old, ours, restarted] = [earlier, current, earlier].map((release) => patient(release.postgresStore(pool)));
   const foreignKeys = [];
   let actor: object | undefined;
   for (const store of [old, ours, old, restarted, ours]) {

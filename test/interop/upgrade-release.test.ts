@@ -15,6 +15,7 @@ const {
   INTEROP_PREVIOUS: PREVIOUS = '',
   INTEROP_RELEASED: RELEASED = '',
   INTEROP_UNROUTED: UNROUTED = '',
+  INTEROP_ROUTED: ROUTED = '',
   INTEROP_LATEST: LATEST = '',
 } = process.env;
 const PROGRAM = fileURLToPath(new URL('upgrade/loaded-member.mjs', import.meta.url));
@@ -166,12 +167,12 @@ class Agent {
 }
 
 // Guarantee release-3
-it('an upgrade from five releases under load loses no member, write, instance or broadcast', async () => {
+it('an upgrade from six releases under load loses no member, write, instance or broadcast', async () => {
   const programs: Program[] = [];
   const agents: Agent[] = [];
-  for (const name of ['p0', 'p1', 'p2']) programs.push(new Program(name, await freePort()));
+  for (const name of ['p0', 'p1', 'p2', 'p3']) programs.push(new Program(name, await freePort()));
   for (const name of ['a0', 'a1']) agents.push(new Agent(name, await freePort()));
-  const all = [programs[0], agents[0], programs[1], programs[2], agents[1]] as (Program | Agent)[];
+  const all = [programs[0], agents[0], programs[1], programs[2], agents[1], programs[3]] as (Program | Agent)[];
   const names = all.map(({ name }) => name).sort();
   const seedsOf = (others: readonly (Program | Agent)[]): string[] => others.map(({ port }) => `127.0.0.1:${port}`);
   const untilWhole = async (): Promise<void> => {
@@ -194,7 +195,7 @@ it('an upgrade from five releases under load loses no member, write, instance or
     await vi.waitUntil(() => history.writes >= goal, POLL);
   };
 
-  const versions = [LATEST, RELEASED, PREVIOUS, UNROUTED, EARLIER];
+  const versions = [LATEST, RELEASED, PREVIOUS, UNROUTED, EARLIER, ROUTED];
   for (const [i, member] of all.entries()) await member.start(versions[i] as string, seedsOf(all.slice(0, i)));
   await untilWhole();
   for (const member of all) {
