@@ -134,6 +134,7 @@ export class PeerLink {
     });
     this.#writer = new RecordWriter(keysOf(sendKey), this.#nonce, theirNonce);
     this.#reader = new RecordReader(keysOf(receiveKey), theirNonce, this.#nonce);
+    this.#reader.skipHandshakeKeepalives(this.#silentTicksMax);
     this.#open();
     this.#take(unread);
   }
@@ -177,7 +178,8 @@ export class PeerLink {
     if (this.#formerKeys.length > 0) this.#keepKeys(this.#formerKeys.filter((one) => --one.ticksLeft > 0));
     if (this.#silentTicks >= KEEPALIVE_TICKS && this.#isOpen && this.#port.session?.isStalled()) this.#silentTicks = 0;
     if (++this.#silentTicks > this.#silentTicksMax) this.#fail('nothing has arrived for too long', false);
-    else if (++this.#idleTicks >= KEEPALIVE_TICKS) this.#send(0, 0, []);
+    // The other side reads what follows our session key as a new sequence, which begins only after our handshake.
+    else if (++this.#idleTicks >= KEEPALIVE_TICKS && !this.#session) this.#send(0, 0, []);
   }
 
   /** Closes without an event. */
