@@ -110,7 +110,7 @@ it('a listener that throws affects no other, at a member and at a leaf', () => {
   subscriptions.add('t', () => JSON.parse('{'));
   subscriptions.add('t', ({ from }) => heard.push(from));
   expect(() => subscriptions.deliver('a', 'stream', encodeFrame('t', new Uint8Array(1)))).toThrow(SyntaxError);
-  expect(() => subscriptions.deliverMessage({ from: 'b', topic: 't' })).toThrow(SyntaxError);
+  expect(() => subscriptions.deliverMessage({ from: 'b', topic: 't', data: new Uint8Array(1) })).toThrow(SyntaxError);
   expect(heard).toEqual(['a', 'b']);
 });
 

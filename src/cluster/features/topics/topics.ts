@@ -153,12 +153,31 @@ export class Subscriptions {
     this.#counters.received(topic);
     const subscriptions = this.index.match(topic);
     if (subscriptions.length === 0) return;
-    const data = ownBytes(bytes, start + 1 + (bytes[start] as number), end);
-    this.calls.each(subscriptions, callListener, { topic, from, data, via });
+    const dataAt = start + 1 + (bytes[start] as number);
+    if (subscriptions.length === 1)
+      this.calls.each(subscriptions, callListener, { topic, from, data: ownBytes(bytes, dataAt, end), via });
+    else this.#share(subscriptions, { topic, from, data: bytes.slice(dataAt, end), via }, bytes, dataAt);
   }
 
   deliverMessage(message: TopicMessage): void {
-    this.calls.each(this.index.match(message.topic), callListener, message);
+    const subscriptions = this.index.match(message.topic);
+    if (subscriptions.length <= 1) this.calls.each(subscriptions, callListener, message);
+    else this.#share(subscriptions, { ...message, data: message.data.slice() }, message.data, 0);
+  }
+
+  /** The listeners get one copy of the bytes from `start` on. After one has transferred it, the next gets another. */
+  #share(subscriptions: readonly Subscription[], first: TopicMessage, bytes: Uint8Array, start: number): void {
+    let message = first;
+    let { data } = first;
+    const { length } = data;
+    const call = ({ listener }: Subscription): unknown => {
+      if (data.length < length) {
+        data = bytes.slice(start, start + length);
+        message = { ...message, data };
+      }
+      return listener(message);
+    };
+    this.calls.each(subscriptions, call, undefined);
   }
 
   concernedBy(scope: GapScope): Subscription[] {
