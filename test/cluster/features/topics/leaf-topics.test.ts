@@ -1,8 +1,11 @@
 // @module-tag long
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
 import { Cluster } from 'hearsay';
 import { expect, onTestFinished, test } from 'vitest';
 import { textOf } from '../../../../src/util/bytes.ts';
 import { startNode, startNodes, TIMEOUT_MS } from '../../../helpers/clusters.ts';
+import { freeAddress } from '../../../helpers/servers.ts';
 import { range } from '../../../topics/scene.ts';
 
 const POLL = { timeout: TIMEOUT_MS };
@@ -120,4 +123,33 @@ test("a leaf's flush() names a subscriber that has crashed, also after an abort 
   await core.leave({ timeoutMs: 100 });
   await expect(phone.flush()).rejects.toMatchObject({ code: 'ERR_MESSAGES_LOST', members: ['other'] });
   await phone.flush();
+});
+
+// Guarantee topic-1
+test('a leaf that loses a paused core member learns which of its messages may be out of order', async () => {
+  const source = `const { Cluster } = await import('hearsay');
+    console.log((await Cluster.start({ name: 'paused', bind: '127.0.0.1:0', profile: 'lan' })).self.address);`;
+  const paused = spawn(process.execPath, ['--input-type=module', '-e', source]);
+  onTestFinished(() => void paused.kill('SIGKILL'));
+  const [first, bind] = [`${await once(paused.stdout, 'data')}`.trim(), await freeAddress()];
+  const phone = await Cluster.start({ role: 'leaf', name: 'phone', seeds: [first, bind] });
+  onTestFinished(() => phone.stop());
+  const atLeaf = listen(phone, 'news');
+  await phone.subscribed();
+  const other = await startNode('other', { ...OPTIONS, bind, seeds: [first] });
+  const { heard } = listen(other, 't');
+  await other.subscribed();
+  await phone.publish('t', 'confirmed');
+  await phone.flush();
+
+  paused.kill('SIGSTOP');
+  await expect(phone.publish('t', 'in doubt')).rejects.toMatchObject({ code: 'ERR_TIMEOUT' });
+  await phone.publish('t', 'next');
+  await expect(phone.flush()).rejects.toMatchObject({ code: 'ERR_TIMEOUT' });
+  paused.kill('SIGCONT');
+  await phone.publish('t', 'last');
+  await expect.poll(() => heard, POLL).toContain('phone last');
+  expect(heard.filter((text) => text !== 'phone in doubt')).toEqual(['phone confirmed', 'phone next', 'phone last']);
+  expect(new Set(heard).size).toBe(heard.length);
+  expect(atLeaf.gaps).toContain('loss');
 });
