@@ -50,6 +50,8 @@ export type LinkCommand =
     }
   /** Lets an open link stay silent for longer, because its end would lose messages. */
   | { readonly kind: 'outlast'; readonly id: number }
+  /** With `isHeld`, the other side gets no receipts until this command comes without it. */
+  | { readonly kind: 'holdReceipts'; readonly id: number; readonly isHeld: boolean }
   /** Closes the link. No event follows. */
   | { readonly kind: 'close'; readonly id: number };
 

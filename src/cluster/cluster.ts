@@ -30,7 +30,7 @@ import { systemClock } from './bridge/system-clock.ts';
 import { Dispatch } from './events/dispatch.ts';
 import { EventBatcher } from './events/event-batcher.ts';
 import type { ClusterEvent, ClusterEventMap } from './events/events.ts';
-import { withFences } from './events/held-events.ts';
+import { LinkLane } from './events/link-lane.ts';
 import { logStart } from './events/log-lines.ts';
 import { type Logger, readableLogger, silentLogger, warn } from './events/logger.ts';
 import { perMessage, type TopicBatch } from './events/topic-batch.ts';
@@ -103,6 +103,8 @@ const BROADCAST_TIMEOUT_MS = 5000;
 const LINK_LANE = LANE.program + 1;
 const PUBLISH_LANE = LINK_LANE + 1;
 
+type Queued = GossipEvent | TopicBatch | Published | Missed;
+
 /**
  * A node's membership in a gossip cluster.
  *
@@ -152,7 +154,9 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
   readonly #layers = layerCallerOf((name, ...args) => this.#call(name, ...args));
   readonly #shards: ClusterShards;
   /** Holds events back until start() has returned, so that listeners get those of the first join. */
-  readonly #slices: EventBatcher<GossipEvent | TopicBatch | Published | Missed>;
+  readonly #slices: EventBatcher<Queued>;
+  readonly #sent: LinkLane<Queued>;
+  readonly #published: LinkLane<Queued>;
 
   private constructor(settings: ClusterSettings, logger: Logger, clock: Clock) {
     super();
@@ -169,7 +173,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
         if (service === SERVICE.mapPushes) return this.#mapPort?.pushLinks?.handler;
         return service === SERVICE.requests ? this.#requests.handler : this.#shards.handler(service);
       },
-      events: (events, taken) => this.#slices.defer(events, taken, LINK_LANE),
+      events: (events, taken) => this.#sent.queue(events, taken),
       acceptTopics: (id, member) => this.#pubSub.subscriber.accept(id, member),
       warn: (fields, message) => this.#warn('HEARSAY_LINK_FAULT', fields, message),
     });
@@ -197,6 +201,10 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
         this.#shards.onMemberChange(member);
         this.#registry?.onMemberChange(member);
       },
+      gone: (member) => {
+        this.#sent.onGone(member);
+        this.#published.onGone(member);
+      },
       revised: (member) => this.#maps?.onMemberChange(member),
       zone: (zone, isLost) => {
         this.#lostZones[isLost ? 'add' : 'delete'](zone);
@@ -219,6 +227,8 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
       true,
       clock,
     );
+    this.#sent = new LinkLane<Queued>(LINK_LANE, this.#slices, this.#dispatch.held);
+    this.#published = new LinkLane<Queued>(PUBLISH_LANE, this.#slices, this.#dispatch.held);
   }
 
   /** @internal Creates a Cluster around an engine that the simulator (hearsay/sim) drives. */
@@ -429,7 +439,8 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
       hasExtensions: this.#settings.tuning.extensions !== false,
       queueBytes: this.#settings.publishQueueBytes,
       warn: this.#warn,
-      queue: (events, taken, later) => this.#slices.defer(events, taken, PUBLISH_LANE, later),
+      queue: (events, taken, later) => this.#published.queue(events, taken, later),
+      holdEvents: (member) => this.#published.hold(member),
       delivered: () => this.#slices.caughtUp(),
       sendReliable: (member, frame) => this.#send(member, frame, true, true),
     });
@@ -774,9 +785,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
     return {
       events: (events, taken) => {
         const lane = laneOf(events);
-        const all =
-          lane === LANE.state ? withFences(events, this.#slices, [LINK_LANE, PUBLISH_LANE]) : perMessage(events);
-        this.#slices.push(all, taken, lane);
+        this.#slices.push(lane === LANE.state ? events : perMessage(events), taken, lane);
       },
       peerLinks: (events) => this.#calls.receive(events),
       log: (level, fields, message, code) => {

@@ -1,7 +1,8 @@
-import { FRAME, type Frame } from '../calls/frames.ts';
+import { FRAME, FRAME_HEAD_BYTES, type Frame } from '../calls/frames.ts';
 import { assert } from '../util/assert.ts';
+import { afterSilence } from '../util/deadline.ts';
 import { releaseRecord } from '../util/record-pool.ts';
-import type { GapScope, TopicsPort } from './port.ts';
+import type { TopicsPort } from './port.ts';
 import { TopicLink, type TopicLinkOwner } from './topic-link.ts';
 import { countMessages, parseLosses, SIGNAL } from './wire.ts';
 
@@ -9,6 +10,8 @@ import { countMessages, parseLosses, SIGNAL } from './wire.ts';
 const BEHIND_BYTES = 512 * 1024;
 /** How long a publisher has to end a link that is retired, ms. */
 const RETIRE_MS = 10_000;
+/** The link of a member that has left is closed after this silence, ms. Its process outlives its leave by less. */
+const DRAIN_MS = 1000;
 
 export interface InletHost {
   readonly port: TopicsPort;
@@ -28,11 +31,16 @@ export class Inlet implements TopicLinkOwner {
   /** True once no message follows, so that the end of the link loses nothing. */
   isEnded = false;
   readonly #host: InletHost;
-  /** What has arrived while the publisher counts as dead. Listeners get it after its 'join'. The window bounds it. */
-  readonly #held: (() => void)[] = [];
+  /**
+   * What has arrived while the publisher counts as dead. Listeners get it after its 'join', or a gap if the link ends
+   * first. The window bounds it.
+   */
+  readonly #held: Frame[] = [];
   #isGreeted = false;
   #undeliveredBytes = 0;
   #cancelDeadline: (() => void) | undefined;
+  /** Set when the publisher has left with an open link. Its 'leave' waits for `release`. */
+  #draining: { readonly release: () => void; cancel?: () => void } | undefined;
 
   constructor(host: InletHost, id: number, member: string, syncedId: number) {
     this.#host = host;
@@ -40,21 +48,49 @@ export class Inlet implements TopicLinkOwner {
     this.link = new TopicLink(host.port.links, id, member, this);
   }
 
-  onFrame({ kind, service, id, body }: Frame): boolean {
+  onFrame(frame: Frame): boolean {
     if (!this.#isGreeted) {
       this.#isGreeted = true;
       this.#host.greet(this);
-    } else if (kind !== FRAME.message) return false;
-    else if (service === SIGNAL.messages) return this.#deliver(body);
-    else if (service === SIGNAL.gap)
-      this.#gap(body[0] === 1 ? 'overflow' : 'loss', { losses: parseLosses(body.subarray(1), id) });
-    else if (service === SIGNAL.synced) this.#onSynced(id);
-    else if (service === SIGNAL.end) {
-      this.isEnded = true;
-      this.#onSynced(Number.POSITIVE_INFINITY);
-      this.link.send(SIGNAL.ended);
-    } else return false;
+      return true;
+    }
+    if (frame.kind !== FRAME.message) return false;
+    const hasMessages = frame.service === SIGNAL.messages;
+    if (this.#held.length === 0 && !(hasMessages && this.#host.port.isAway(this.link.member)))
+      return this.#handle(frame, hasMessages && this.link.fillsRecord(frame.body));
+    this.#held.push(frame);
+    this.#count(FRAME_HEAD_BYTES + frame.body.length);
     return true;
+  }
+
+  onProgress(): void {
+    const draining = this.#draining;
+    if (!draining) return;
+    draining.cancel?.();
+    draining.cancel = afterSilence(this.#host.port.clock, DRAIN_MS, () => this.link.break('it has left'));
+  }
+
+  /** The publisher's flush() must not count what the listeners may never get. */
+  onAway(): void {
+    this.link.holdReceipts(true);
+  }
+
+  /** A process with the publisher's name is alive. */
+  onJoin(): void {
+    if (this.#draining) this.link.break('it has restarted');
+    for (const frame of this.#held.splice(0)) {
+      this.#count(-FRAME_HEAD_BYTES - frame.body.length);
+      if (this.link.isOpen && !this.#handle(frame, false)) this.link.break('a frame is malformed', true);
+    }
+    this.link.holdReceipts(false);
+  }
+
+  /** The publisher's leave can overtake its last messages, so its listeners wait for what still arrives. */
+  onLeft(): void {
+    if (this.isEnded || this.#draining) return;
+    this.#draining = { release: this.#host.port.holdEvents(this.link.member) };
+    this.onProgress();
+    this.retire();
   }
 
   /** Asks the publisher to end this link without a loss. It opens another when it has a message. */
@@ -73,35 +109,38 @@ export class Inlet implements TopicLinkOwner {
     if (!this.isEnded) this.#host.port.gap('loss', { losses: [{ topic: '', ageMs: 0 }] });
   }
 
-  release(): void {
-    for (const pass of this.#held.splice(0)) pass();
-  }
-
   close(): void {
-    this.release();
     this.#cancelDeadline?.();
+    this.#draining?.cancel?.();
+    this.#draining?.release();
     this.link.close();
     this.#host.onClosed(this);
   }
 
+  #handle({ service, id, body }: Frame, fillsRecord: boolean): boolean {
+    if (service === SIGNAL.messages) return this.#deliver(body, fillsRecord);
+    if (service === SIGNAL.gap)
+      this.#host.port.gap(body[0] === 1 ? 'overflow' : 'loss', { losses: parseLosses(body.subarray(1), id) });
+    else if (service === SIGNAL.synced) this.#onSynced(id);
+    else if (service === SIGNAL.end) {
+      this.isEnded = true;
+      this.#onSynced(Number.POSITIVE_INFINITY);
+      this.link.send(SIGNAL.ended);
+    } else return false;
+    return true;
+  }
+
   #onSynced(id: number): void {
     const lateId = Math.min(id, this.overdueId);
-    if (this.syncedId < lateId) this.#gap('loss', { syncIds: [this.syncedId, lateId] });
+    if (this.syncedId < lateId) this.#host.port.gap('loss', { syncIds: [this.syncedId, lateId] });
     this.syncedId = Math.max(this.syncedId, id);
     this.#host.onSynced();
   }
 
-  /** No older message may follow a gap. */
-  #gap(reason: 'loss' | 'overflow', scope: GapScope): void {
-    this.release();
-    this.#host.port.gap(reason, scope);
-  }
-
-  #deliver(chunk: Uint8Array): boolean {
+  #deliver(chunk: Uint8Array, fillsRecord: boolean): boolean {
     const count = countMessages(chunk);
     if (count === 0) return false;
     const { length } = chunk;
-    const fillsRecord = this.link.fillsRecord(chunk);
     this.#count(length);
     const taken = (): void => {
       // The listeners have got copies.
@@ -110,10 +149,7 @@ export class Inlet implements TopicLinkOwner {
       this.#count(-length);
       if (wasBehind) this.link.flush();
     };
-    const { port } = this.#host;
-    const { member } = this.link;
-    if (port.isAway(member)) this.#held.push(() => port.deliver(member, chunk, count, taken));
-    else port.deliver(member, chunk, count, taken);
+    this.#host.port.deliver(this.link.member, chunk, count, taken);
     return true;
   }
 

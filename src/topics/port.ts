@@ -24,6 +24,8 @@ export interface TopicsPort {
   isAway(member: string): boolean;
   /** Queues a valid chunk of `count` messages for the listeners, and calls `taken` when they have had them. */
   deliver(from: string, chunk: Uint8Array, count: number, taken: () => void): void;
+  /** Keeps the member's events from the listeners, until they have got its messages up to the call of the result. */
+  holdEvents(member: string): () => void;
   /** Queues a gap behind the messages so far. */
   gap(reason: 'loss' | 'overflow', scope: GapScope): void;
   /** Resolves with the answers that have come in time, by member. Never rejects. */

@@ -115,17 +115,21 @@ export class Subscriber implements InletHost {
   /** A member that has left may still have messages on its link. A dead one may return, still believing what we said. */
   onGone(member: string, hasLeft: boolean): void {
     this.#notified.delete(member);
-    if (hasLeft) this.#dismissed.delete(member);
-    else this.#inlets.get(member)?.link.break('it was declared dead');
+    const inlet = this.#inlets.get(member);
+    if (hasLeft) {
+      this.#dismissed.delete(member);
+      inlet?.onLeft();
+    } else inlet?.link.break('it was declared dead');
   }
 
   onAway(member: string): void {
     this.#notified.delete(member);
+    this.#inlets.get(member)?.onAway();
     this.onSynced();
   }
 
   onJoin(member: string): void {
-    this.#inlets.get(member)?.release();
+    this.#inlets.get(member)?.onJoin();
     if (this.#wantsMessages && this.#dismissed.has(member) && !this.#notified.has(member)) this.#notify([member]);
   }
 

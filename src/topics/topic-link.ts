@@ -68,6 +68,10 @@ export class TopicLink extends Channel {
     this.#write(true);
   }
 
+  holdReceipts(isHeld: boolean): void {
+    if (this.isOpen) this.#links.drive([{ kind: 'holdReceipts', id: this.id, isHeld }]);
+  }
+
   flush(): void {
     this.#write(false);
   }

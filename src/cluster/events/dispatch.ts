@@ -27,6 +27,8 @@ export interface Receivers {
   subscriptions(): Subscriptions;
   warn(code: WarningCode, fields: object, message: string): void;
   member(member: MemberInfo): void;
+  /** Called before the listeners get the member's 'leave' or 'dead'. */
+  gone(member: string): void;
   revised(member: MemberInfo): void;
   zone(zone: string, isLost: boolean): void;
   maps(event: MapEvent, from: string, payload: Uint8Array): void;
@@ -108,6 +110,7 @@ export class Dispatch {
         const member = toMember(memberAt(event.type, event.member), name);
         const { type } = event;
         if (isRecorded) logMember(this.#logger, name, type, member);
+        if (type === 'dead' || type === 'leave') this.#receivers.gone(member.name);
         if (this.held.isEmpty || !this.held.has(member.name)) this.#emit(type, member);
         else this.held.add(member.name, { type, emit: () => this.#emit(type, member) });
       }

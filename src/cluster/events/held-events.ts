@@ -1,7 +1,3 @@
-import type { GossipEvent, MemberEvent } from '../../protocol/base/types.ts';
-import { fenceEvent, senderOf } from '../bridge/event-rules.ts';
-import type { EventBatcher } from './event-batcher.ts';
-
 /** When more events than this wait about one member, they stop waiting for its messages. */
 const HELD_MAX = 256;
 
@@ -69,27 +65,4 @@ function emitAll([first, ...rest]: readonly Held[]): void {
   } finally {
     if (rest.length > 0) emitAll(rest);
   }
-}
-
-/**
- * Adds the fences for lanes whose messages arrive on links, and so bypass the EventOutbox. Returns `events` with each
- * `hold`, and queues each `release`. A batch of such a lane has one sender.
- */
-export function withFences<T extends object>(
-  events: readonly GossipEvent[],
-  batcher: EventBatcher<T | GossipEvent>,
-  lanes: readonly number[],
-): readonly GossipEvent[] {
-  if (!events.some(isEnd)) return events;
-  const senders = lanes.map((lane) => new Set(Array.from(batcher.heads(lane), senderOf)));
-  return events.flatMap((event) => {
-    if (!isEnd(event)) return event;
-    const behind = lanes.filter((_, i) => senders[i]?.size && senders[i].delete(event.member.name));
-    for (const lane of behind) batcher.defer([fenceEvent('release', event.member.name, lane)], () => {}, lane);
-    return [...behind.map((lane) => fenceEvent('hold', event.member.name, lane)), event];
-  });
-}
-
-function isEnd(event: GossipEvent): event is MemberEvent {
-  return event.type === 'dead' || event.type === 'leave';
 }

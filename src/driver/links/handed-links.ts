@@ -101,6 +101,7 @@ export class HandedLinks {
       if (!link) this.#commands.push(command);
       else if (command.kind === 'write') link.write(command.pieces, command.credit, command.wantsReceipt);
       else if (command.kind === 'outlast') link.outlast();
+      else if (command.kind === 'holdReceipts') link.holdReceipts(command.isHeld);
       else link.close();
     }
     this.#flush();

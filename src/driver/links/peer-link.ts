@@ -108,6 +108,8 @@ export class PeerLink {
   #silentTicksMax: number;
   #idleTicks = 0;
   #formerKeys: FormerKey[] = [];
+  /** The number of receipts that we owe; undefined while they are sent at once. */
+  #heldReceipts: number | undefined;
 
   constructor(opened: Opened, connection: LinkStream, nonce: Uint8Array, port: PeerLinkPort) {
     this.#opened = opened;
@@ -172,6 +174,12 @@ export class PeerLink {
 
   outlast(): void {
     this.#silentTicksMax = Math.max(this.#silentTicksMax, OUTAGE_TICKS);
+  }
+
+  holdReceipts(isHeld: boolean): void {
+    const count = this.#heldReceipts ?? 0;
+    this.#heldReceipts = isHeld ? count : undefined;
+    for (let i = 0; !isHeld && i < count; i++) this.#send(RECORD_FLAG.receipt, 0, []);
   }
 
   tick(): void {
@@ -254,7 +262,8 @@ export class PeerLink {
     if (data.length > 0 || credit > 0) this.#port.emit({ kind: 'data', id, data, credit });
     if (flags & RECORD_FLAG.receipt) this.#port.emit({ kind: 'receipt', id });
     if (!(flags & RECORD_FLAG.wantsReceipt)) return;
-    if (data.length > 0 || this.#port.mayConfirm()) this.#send(RECORD_FLAG.receipt, 0, []);
+    if (this.#heldReceipts !== undefined) this.#heldReceipts++;
+    else if (data.length > 0 || this.#port.mayConfirm()) this.#send(RECORD_FLAG.receipt, 0, []);
     else this.#fail('it was declared dead', false);
   };
 

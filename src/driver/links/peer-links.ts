@@ -71,6 +71,7 @@ export class PeerLinks {
       if (command.kind === 'write') this.#links.get(id)?.write(command.pieces, command.credit, command.wantsReceipt);
       else if (command.kind === 'open') this.#open(id, command.member, command.isForRequests);
       else if (command.kind === 'outlast') this.#links.get(id)?.outlast();
+      else if (command.kind === 'holdReceipts') this.#links.get(id)?.holdReceipts(command.isHeld);
       else if (command.kind === 'count') this.#count(command);
       else if (this.#handed.has(id)) this.#forget(id);
       else if (!this.#connecting.delete(id)) this.#links.get(id)?.close();

@@ -55,6 +55,7 @@ export interface PubSubParts {
   readonly queueBytes: number | undefined;
   readonly warn: MapWarning;
   queue(events: readonly (Missed | Published)[], taken: () => void, later?: (run: () => void) => void): void;
+  readonly holdEvents: TopicsPort['holdEvents'];
   /** Resolves when the listeners have got all messages that wait now. */
   delivered(): Promise<unknown>;
   sendReliable(member: string, frame: Uint8Array): Promise<unknown>;
@@ -320,6 +321,10 @@ export class PubSub implements TopicsPort {
     // Our own messages wait for the next turn, or a listener that publishes could starve the event loop.
     const later = from === this.name ? undefined : this.afterTask;
     this.#parts.queue(new Array<Published>(count).fill({ type: 'published', from, chunk, at: 0 }), taken, later);
+  }
+
+  holdEvents(member: string): () => void {
+    return this.#parts.holdEvents(member);
   }
 
   /** Returns false when the gap concerns no subscription. */
