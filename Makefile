@@ -112,6 +112,9 @@ chaos: build ## Real processes in network namespaces under restarts, partitions,
 search: $(INSTALLED) ## Look for bugs with new seeds, at the lowest priority in a copy of the last commit (MINUTES=10)
 	@nice -n 19 $(NODE_TS) scripts/search/main.ts --minutes $(MINUTES) $(ARGS)
 
+compare: build ## List what programs observe to be worse than on the last release, or on BASE=commit (ARGS=--short)
+	@$(NODE_TS) scripts/compare/main.ts '$(BASE)' $(ARGS)
+
 test-released: $(INSTALLED) ## Run tests of this tree on the last release, or on BASE=commit (ARGS="test/maps/sync.test.ts -t words")
 	@$(NODE_TS) scripts/release/run-tests.ts '$(BASE)' $(ARGS)
 

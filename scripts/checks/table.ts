@@ -23,6 +23,11 @@ function onNode(major: number, command: string): string {
   return `scripts/on-node.sh ${major} ${command}`;
 }
 
+/** A shallow clone lacks the last release. */
+function withHistory(command: string): string {
+  return `if git cat-file -e ${LAST_RELEASE}; then ${command}; else echo 'SKIPPED: ${LAST_RELEASE} is not in the history here'; fi`;
+}
+
 function quoted(words: readonly string[]): string {
   return words.map((word) => `'${word.replaceAll("'", "'\\''")}'`).join(' ');
 }
@@ -58,6 +63,7 @@ function ci(): Check[] {
     row('compile', 'computes', 40, make('interop', `--prepare ${compiled}`)),
     // Node 24 needs a fifth less CPU time for these than Node 20.
     row('test-long-pure', 'computes', 50, onNode(24, make('test-pure TAGS=long'))),
+    row('compare', 'computes', 40, withHistory(make('compare', '--short')), prepared),
     row('sanitizers-build', 'computes', 30, make('sanitizers', '--build')),
     row('smoke', 'computes', 30),
     row('diagrams', 'computes', 30),
@@ -113,6 +119,7 @@ function release(): Check[] {
     row('sweeps-pure', 'computes', 120, make('sweeps', '--project=pure'), tests),
     row('new-seeds', 'computes', 120, make('search', '--cpu-minutes 20 --no-record'), library),
     row('sim-mixed', 'computes', 90, make(`sim-mixed BASE=${LAST_RELEASE} SEEDS=20`), library),
+    row('compare', 'computes', 120, make('compare'), library),
     row('papers', 'computes', 90, make('papers'), engine),
     row('changes', 'computes', 90, make('changes', '--members 1000'), engine),
     row('overlay', 'computes', 90, make('overlay', '--nodes 1000'), engine),
