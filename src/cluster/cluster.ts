@@ -226,6 +226,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
       },
       true,
       clock,
+      { lane: LANE.control, caughtUp: () => this.#mapPort?.driver.noteCaughtUp() },
     );
     this.#sent = new LinkLane<Queued>(LINK_LANE, this.#slices, this.#dispatch.held);
     this.#published = new LinkLane<Queued>(PUBLISH_LANE, this.#slices, this.#dispatch.held);

@@ -96,6 +96,11 @@ export class MapDriver {
     this.#replicator.receive(this.#now(), from, bytes);
   }
 
+  /** Call this when no further message waits for receive(). */
+  noteCaughtUp(): void {
+    this.#replicator.noteCaughtUp();
+  }
+
   /** @internal See Replicator.repair(). */
   repair(peer: string | undefined, mapId: number): void {
     this.#wake();

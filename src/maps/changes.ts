@@ -1,29 +1,15 @@
 import { textOf } from '../util/bytes.ts';
 import { Fifo } from '../util/fifo.ts';
 import { MapSet, registerChangeOf } from './crdts.ts';
+import type { MapChange } from './map-change.ts';
+import { MergedChanges } from './merged-changes.ts';
 import type { MapStore } from './store/map-store.ts';
 import { KEY_SPACE } from './store/record.ts';
 import type { StoreChange } from './store/store-types.ts';
 
-/** A change in a map. */
-export interface MapChange {
-  /** The kind of change. 'expire' means that the value's time to live is over, or that its owner is gone. */
-  readonly type: 'set' | 'delete' | 'expire';
-  /** What has changed: a key of the map, a key in an owner's namespace, or a counter, set or register. */
-  readonly space: 'shared' | 'own' | 'counter' | 'set' | 'register';
-  /** The key, or the name of the counter, set or register. */
-  readonly key: string;
-  /** The owner of the namespace; undefined unless `space` is 'own'. */
-  readonly owner: string | undefined;
-  /** The new value; undefined unless `type` is 'set'. For a set, the element. */
-  readonly value: Uint8Array | undefined;
-  /** The old value. For a set, the element that was removed. */
-  readonly previous: Uint8Array | undefined;
-  /** The node that wrote it. */
-  readonly node: string;
-  /** True when this node made the change. */
-  readonly isLocal: boolean;
-}
+/** Limits of a map's postponed changes. Beyond them the oldest is delivered at once, so that messages wait again. */
+export const POSTPONED_MAX = 16_384;
+export const POSTPONED_BYTES_MAX = 64 * 1024 * 1024;
 
 /**
  * Turns changes of records into the changes that a program sees, and holds them back until the store's operation is
@@ -34,6 +20,10 @@ export class MapChanges {
   readonly #emit: (change: MapChange) => void;
   readonly #waiting = new Fifo<() => void>();
   #isDelivering = false;
+  /** Holds the changes of other members while the listeners are behind (see ListenerPace). */
+  #postponed: MergedChanges | undefined;
+  /** The callbacks that wait until #postponed has reached a position. */
+  readonly #followers = new Fifo<{ readonly position: number; readonly run: () => void }>();
 
   constructor(store: MapStore, emit: (change: MapChange) => void) {
     this.#store = store;
@@ -58,6 +48,42 @@ export class MapChanges {
     this.#waiting.push(run);
   }
 
+  /** True when deliver() has something to do. */
+  get isDue(): boolean {
+    return this.#waiting.size > 0;
+  }
+
+  /** Holds further changes back for releaseNext(). Those of this node's own writes are still delivered at once. */
+  postpone(): void {
+    this.#postponed ??= new MergedChanges();
+  }
+
+  /** Queues the oldest postponed change for deliver(). Without one, it ends postpone() and returns false. */
+  releaseNext(): boolean {
+    const change = this.#postponed?.shift();
+    if (change) this.#queue(change);
+    else this.#postponed = undefined;
+    const position = this.#postponed?.position ?? Number.POSITIVE_INFINITY;
+    for (let next = this.#followers.first; next && next.position <= position; next = this.#followers.first) {
+      this.#followers.shift();
+      this.defer(next.run);
+    }
+    return change !== undefined;
+  }
+
+  /** Calls `run` once the changes that are postponed now have been delivered. */
+  afterPostponed(run: () => void): void {
+    const postponed = this.#postponed;
+    if (postponed?.size) this.#followers.push({ position: postponed.position + postponed.size, run });
+    else run();
+  }
+
+  /** Drops the postponed changes, because the listeners of a closed map get none. */
+  close(): void {
+    this.#postponed = undefined;
+    for (let next = this.#followers.shift(); next; next = this.#followers.shift()) next.run();
+  }
+
   /** Delivers the queued changes. When a listener throws, the remaining changes wait for the next call. */
   deliver(): void {
     if (this.#isDelivering) return;
@@ -70,6 +96,16 @@ export class MapChanges {
   }
 
   #add(change: MapChange): void {
+    const postponed = this.#postponed;
+    if (!postponed) this.#queue(change);
+    else if (change.isLocal) for (const one of postponed.takeWith(change)) this.#queue(one);
+    else {
+      postponed.push(change);
+      while (postponed.size > POSTPONED_MAX || postponed.bytes > POSTPONED_BYTES_MAX) this.releaseNext();
+    }
+  }
+
+  #queue(change: MapChange): void {
     this.defer(() => this.#emit(change));
   }
 
@@ -83,7 +119,10 @@ export class MapChanges {
     const change = { type, space: 'set', key: key.groupText, owner: undefined, node, isLocal } as const;
     if (type === 'set') this.#add({ ...change, value: element, previous: undefined });
     // Check again before reporting the removal: a later record in the same message may add a new tag for this element.
-    else if (isAbsent()) this.defer(() => isAbsent() && this.#emit({ ...change, value: undefined, previous: element }));
+    else if (isAbsent()) {
+      const removal = { ...change, value: undefined, previous: element };
+      this.defer(() => isAbsent() && (this.#postponed ? this.#add(removal) : this.#emit(removal)));
+    }
   }
 
   /**

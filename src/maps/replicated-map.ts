@@ -1,8 +1,9 @@
 import { bytesEqual, bytesOf, jsonIn, textOf } from '../util/bytes.ts';
 import { HearsayError } from '../util/errors.ts';
 import { AS_IS, MS, readOptions } from '../util/options.ts';
-import { type MapChange, MapChanges } from './changes.ts';
+import { MapChanges } from './changes.ts';
 import { Counter, MapSet, MultiRegister } from './crdts.ts';
+import type { MapChange } from './map-change.ts';
 import { KeyCache } from './reads/key-cache.ts';
 import type { StateEntry } from './reconcile/port.ts';
 import type { ExchangeReport } from './replication/exchanges.ts';
@@ -308,7 +309,8 @@ export class ReplicatedMap {
   /** Starts an anti-entropy exchange with a member now. `report` is called with the result. */
   exchange(member: string, report?: (report: ExchangeReport) => void): void {
     this.#assertOpen();
-    this.#replica.exchange(this.#node.now(), member, report && ((outcome) => report(outcome)));
+    const reported = report && ((outcome: ExchangeReport) => this.changes.afterPostponed(() => report(outcome)));
+    this.#replica.exchange(this.#node.now(), member, reported);
     this.#node.wake();
   }
 
@@ -318,7 +320,7 @@ export class ReplicatedMap {
    */
   synced(done: Synced): void {
     this.#assertOpen();
-    this.#replica.synced(done);
+    this.#replica.synced((...result) => this.changes.afterPostponed(() => done(...result)));
     this.#node.wake();
   }
 
@@ -427,6 +429,7 @@ export class ReplicatedMap {
   close(): void {
     if (this.#isClosed) return;
     this.#isClosed = true;
+    this.changes.close();
     this.#node.closed();
   }
 

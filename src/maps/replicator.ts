@@ -8,6 +8,7 @@ import { hmac } from '../wire/crypto.ts';
 import { CHECKSUMS_MAX } from '../wire/digests.ts';
 import { isRecords, mapIdAt, NOTE } from '../wire/map-notes.ts';
 import { DueQueue } from './due-queue.ts';
+import { ListenerPace } from './listener-pace.ts';
 import { type MapOptions, type ResolvedMapOptions, resolveMapOptions } from './map-options.ts';
 import { ParkedMaps } from './parked-maps.ts';
 import { recurringText } from './recurring-text.ts';
@@ -151,6 +152,7 @@ export class Replicator {
   readonly #gate = new PeerGate(RUNNING_MAX);
   readonly #pushWindow = new PushWindow();
   readonly #budget = new SendBudget();
+  readonly #pace: ListenerPace;
   #lastId = 0;
   #isClosed = false;
   /** True once any peer exchanges map checksums with us in ring heartbeats (`Peer.isRepaired`). */
@@ -162,6 +164,7 @@ export class Replicator {
 
   constructor(options: ReplicatorOptions) {
     this.#options = options;
+    this.#pace = new ListenerPace(options.now, options.wake);
     this.#clock = new ClusterClock(
       {
         ...options,
@@ -443,6 +446,11 @@ export class Replicator {
     } else if (message[1] !== NOTE.remote || this.#options.remote?.(from, body) !== true) this.stats.refused++;
   }
 
+  /** Call this when no further message waits for receive(). */
+  noteCaughtUp(): void {
+    this.#pace.noteCaughtUp();
+  }
+
   /** @internal Called when a member lacks the layer of maps. */
   noteNoLayer(nowMs: number, name: string): void {
     const peer = this.#peers.get(name);
@@ -479,8 +487,9 @@ export class Replicator {
     if (open) {
       // Records need no turn of their own when one is about to report the checksum anyway.
       if (kind !== RECORDS || this.#checksumDueMs(open) > nowMs + CHECKSUM_MS) this.#touch(open);
+      this.#pace.beforeMessage(nowMs, open.map.changes);
       open.replica.receive(nowMs, from, kind, body);
-      open.map.changes.deliver();
+      this.#pace.afterMessage(open.map.changes);
       return;
     }
     this.stats.unknownMaps++;
@@ -525,7 +534,7 @@ export class Replicator {
 
   /** True when work() has something to do. */
   get hasWork(): boolean {
-    return this.#active.size > 0;
+    return this.#active.size > 0 || this.#pace.hasWork;
   }
 
   /** Does a few ms of pending work, and delivers the resulting change events. Returns true if more work remains. */
@@ -540,6 +549,7 @@ export class Replicator {
       this.#mayResume = false;
       this.#parked.offer((open) => this.#resume(nowMs, open));
     }
+    this.#pace.work(nowMs);
     return this.hasWork;
   }
 

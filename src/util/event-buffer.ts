@@ -11,18 +11,46 @@ export interface Consumer {
   fellBehind(capacity: number): void;
 }
 
+/** @internal What holds a buffer's entries. */
+export interface EventQueue<T> {
+  readonly size: number;
+  readonly bytes: number;
+  push(item: T): void;
+  shift(): T | undefined;
+}
+
+class PlainQueue<T> extends Fifo<T> implements EventQueue<T> {
+  bytes = 0;
+  readonly #bytesOf: (item: T) => number;
+
+  constructor(bytesOf: (item: T) => number) {
+    super();
+    this.#bytesOf = bytesOf;
+  }
+
+  override push(item: T): void {
+    super.push(item);
+    this.bytes += this.#bytesOf(item);
+  }
+
+  override shift(): T | undefined {
+    const item = super.shift();
+    if (item !== undefined) this.bytes -= this.#bytesOf(item);
+    return item;
+  }
+}
+
 /**
  * A bounded queue between a producer that cannot wait and a slower consumer, as in `cluster.events()` and
  * `map.subscribe()`. When it is full, it drops and counts the oldest entry, because newer entries are worth more. There
  * is one exception: if a burst of entries begins while the consumer is waiting, the buffer may exceed its capacity
- * until the consumer has had a chance to run.
+ * until the consumer has had a chance to run. A map's full buffer first skips the values that were overwritten.
  */
 export class EventBuffer<T> implements AsyncIterableIterator<T> {
   readonly #capacity: number;
   readonly #capacityBytes: number;
   readonly #bytesOf: (item: T) => number;
-  #items = new Fifo<T>();
-  #bytes = 0;
+  #items: EventQueue<T>;
   readonly #onClose: () => void;
   #waiting: ((result: IteratorResult<T>) => void)[] = [];
   #closed = false;
@@ -34,6 +62,8 @@ export class EventBuffer<T> implements AsyncIterableIterator<T> {
   #pace: 'behind' | 'ready' | 'burst' = 'behind';
   /** @internal The consumer's hooks. Without them, the buffer does not grow beyond its capacity during a burst. */
   consumer: Consumer | undefined;
+  /** @internal Makes a queue that merges entries. A full buffer uses one until its consumer has caught up. */
+  merging: (() => EventQueue<T>) | undefined;
   /** Entries lost because the consumer was too slow. */
   dropped = 0;
 
@@ -50,6 +80,7 @@ export class EventBuffer<T> implements AsyncIterableIterator<T> {
     this.#capacity = capacity;
     this.#capacityBytes = capacityBytes;
     this.#bytesOf = bytesOf;
+    this.#items = new PlainQueue(bytesOf);
     this.#onClose = onClose;
   }
 
@@ -63,7 +94,6 @@ export class EventBuffer<T> implements AsyncIterableIterator<T> {
       return;
     }
     this.#items.push(item);
-    this.#bytes += this.#bytesOf(item);
     if (!this.#isOverfull || this.#pace === 'burst') return;
     if (this.#pace === 'behind' || !this.consumer) this.#dropExcess();
     else {
@@ -76,12 +106,17 @@ export class EventBuffer<T> implements AsyncIterableIterator<T> {
   }
 
   get #isOverfull(): boolean {
-    return this.#items.size > this.#capacity || (this.#items.size > 1 && this.#bytes > this.#capacityBytes);
+    return this.#items.size > this.#capacity || (this.#items.size > 1 && this.#items.bytes > this.#capacityBytes);
   }
 
   #dropExcess(): void {
+    const plain = this.#items;
+    if (this.merging && this.#isOverfull && plain instanceof PlainQueue) {
+      this.#items = this.merging();
+      while (plain.size > 0) this.#items.push(plain.shift());
+    }
     while (this.#isOverfull) {
-      this.#shift();
+      this.#items.shift();
       if (this.dropped++ === 0) this.consumer?.fellBehind(this.#capacity);
     }
   }
@@ -97,24 +132,18 @@ export class EventBuffer<T> implements AsyncIterableIterator<T> {
 
   /** The oldest buffered entry, or else the next one to arrive. */
   next(): Promise<IteratorResult<T>> {
-    const item = this.#shift();
+    const item = this.#items.shift();
     if (item !== undefined) return Promise.resolve({ value: item, done: false });
+    if (!(this.#items instanceof PlainQueue)) this.#items = new PlainQueue(this.#bytesOf);
     if (this.#closed) return Promise.resolve({ value: undefined, done: true });
     return new Promise((resolve) => this.#waiting.push(resolve));
   }
 
   /** Ends the iteration and discards the buffered entries. Leaving a `for await` loop calls it. */
   return(): Promise<IteratorResult<T>> {
-    this.#items = new Fifo();
-    this.#bytes = 0;
+    this.#items = new PlainQueue(this.#bytesOf);
     this.close();
     return Promise.resolve({ value: undefined, done: true });
-  }
-
-  #shift(): T | undefined {
-    const item = this.#items.shift();
-    if (item !== undefined) this.#bytes -= this.#bytesOf(item);
-    return item;
   }
 
   /** Returns the buffer itself, for `for await`. */

@@ -54,6 +54,28 @@ describe('delivery of events in slices', () => {
     expect(count).toBe(3);
   });
 
+  it.each([
+    [0, 4],
+    [20, 80],
+    [5000, 200],
+  ])('after a turn of %d ms, the urgent lane delivers %d events of 0.25 ms, and another lane 4', (turnMs, count) => {
+    let nowMs = 0;
+    let turn = ignore;
+    const lanes: number[] = [];
+    const deliver = (_: number, lane: number): void => {
+      lanes.push(lane);
+      nowMs += 0.25;
+    };
+    const clock = { wallMs: () => nowMs, soon: (run) => (turn = run) };
+    const slices = new EventBatcher<number>(deliver, true, clock, { lane: 2, caughtUp: ignore });
+    for (const lane of [1, 2]) slices.push(numbers(1000), ignore, lane);
+    slices.release();
+    lanes.length = 0;
+    nowMs += Math.max(0, turnMs - 1);
+    turn();
+    expect([2, 1].map((lane) => lanes.filter((one) => one === lane).length)).toEqual([count, 4]);
+  });
+
   it('events wait until they are released', () => {
     const { slices, seen } = sliced(true);
     slices.push([1], ignore);

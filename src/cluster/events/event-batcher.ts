@@ -1,10 +1,17 @@
 import type { Clock } from '../../util/clock.ts';
 import { Fifo } from '../../util/fifo.ts';
+import { fairSliceMs, SLICE_MS } from '../../util/slice.ts';
 import { atNextTurn, outsideRequests } from '../bridge/system-clock.ts';
 
 /** In one turn of the event loop, a lane delivers SLICE_EVENTS events or for SLICE_MS, whichever ends first. */
 const SLICE_EVENTS = 256;
-const SLICE_MS = 1;
+
+/** A lane whose senders do not slow down for the program. So it has to keep up when the program's turns are long. */
+interface UrgentLane {
+  readonly lane: number;
+  /** Called when the lane has become empty. */
+  caughtUp(): void;
+}
 
 interface Batch<T> {
   readonly events: readonly T[];
@@ -24,6 +31,9 @@ export class EventBatcher<T> {
   readonly #deliver: (event: T, lane: number) => void;
   readonly #clock: Pick<Clock, 'wallMs' | 'soon'>;
   readonly #lanes: Fifo<Batch<T>>[] = [];
+  readonly #urgent: UrgentLane | undefined;
+  /** When the urgent lane's last slice ended, if it has left events waiting. */
+  #interruptedMs: number | undefined;
   #current: Batch<T> | undefined;
   #soon = (run: () => void): void => this.#clock.soon(run);
   #batches = 0;
@@ -36,7 +46,13 @@ export class EventBatcher<T> {
    * With `isHeld`, no event is delivered until release() is called. Slices are timed by the wall clock, because it is
    * read after each event and the monotonic clock is far slower.
    */
-  constructor(deliver: (event: T, lane: number) => void, isHeld: boolean, clock: Pick<Clock, 'wallMs' | 'soon'>) {
+  constructor(
+    deliver: (event: T, lane: number) => void,
+    isHeld: boolean,
+    clock: Pick<Clock, 'wallMs' | 'soon'>,
+    urgent?: UrgentLane,
+  ) {
+    this.#urgent = urgent;
     this.#deliver = deliver;
     this.#isHeld = isHeld;
     this.#clock = clock;
@@ -100,7 +116,8 @@ export class EventBatcher<T> {
       for (let i = 0; i < this.#lanes.length; i++) {
         const lane = this.#lanes[i] as Fifo<Batch<T>>;
         if (lane.size === 0) continue;
-        this.#deliverSlice(lane);
+        if (i === this.#urgent?.lane) this.#deliverUrgent(lane);
+        else this.#deliverSlice(lane, SLICE_MS, SLICE_EVENTS);
         if (this.#lanes[0]?.size) break;
       }
     } finally {
@@ -113,9 +130,16 @@ export class EventBatcher<T> {
     }
   };
 
-  #deliverSlice(lane: Fifo<Batch<T>>): void {
-    this.#endMs = this.#clock.wallMs() + SLICE_MS;
-    for (let left = SLICE_EVENTS, batch = lane.first; batch && left > 0; batch = lane.first) {
+  #deliverUrgent(lane: Fifo<Batch<T>>): void {
+    const ms = this.#interruptedMs === undefined ? SLICE_MS : fairSliceMs(this.#clock.wallMs() - this.#interruptedMs);
+    this.#deliverSlice(lane, ms, ms > SLICE_MS ? Number.POSITIVE_INFINITY : SLICE_EVENTS);
+    this.#interruptedMs = lane.size > 0 ? this.#clock.wallMs() : undefined;
+    if (lane.size === 0) this.#urgent?.caughtUp();
+  }
+
+  #deliverSlice(lane: Fifo<Batch<T>>, ms: number, events: number): void {
+    this.#endMs = this.#clock.wallMs() + ms;
+    for (let left = events, batch = lane.first; batch && left > 0; batch = lane.first) {
       const slice = batch.events.slice(batch.at, batch.at + left);
       this.#current = batch;
       left = slice.every(this.#deliverInTime) ? left - slice.length : 0;

@@ -1,6 +1,7 @@
 import { EventEmitter } from 'node:events';
 import { readFile } from 'node:fs/promises';
 import type { Counter, MapSet, MultiRegister } from '../../../maps/crdts.ts';
+import { MergedChanges } from '../../../maps/merged-changes.ts';
 import type {
   ConflictHandler,
   MapChange,
@@ -49,8 +50,9 @@ export interface SubscribeOptions {
   /** Ends the iteration. */
   readonly signal?: AbortSignal | undefined;
   /**
-   * Maximum number of changes that are buffered for a slow consumer. Beyond that, the oldest are dropped with a
-   * warning, and counted in `dropped`. A `for await` loop whose body awaits nothing gets every change. Default 1,024.
+   * Maximum number of changes that are buffered for a slow consumer. Beyond that, it skips overwritten values. If
+   * that is not enough, the oldest changes are dropped with a warning, and counted in `dropped`. A `for await` loop
+   * whose body awaits nothing gets every change. Default 1,024.
    */
   readonly capacity?: number | undefined;
 }
@@ -246,6 +248,7 @@ export class ClusterMap extends EventEmitter<ClusterMapEvents> {
       },
       ({ value }) => value?.length ?? 0,
     );
+    buffer.merging = () => new MergedChanges();
     buffer.consumer = consumerOf(`subscribe() of map ${JSON.stringify(this.name)}`, this.#clock, this.#warn);
     if (signal?.aborted || this.#map.isClosed) buffer.close();
     else {
