@@ -1,31 +1,82 @@
+import { SourceRace } from './source-race.ts';
+
 /** An exchange is a download when it brings at least this many records, or is about to. */
 export const DOWNLOAD_RECORDS = 64;
 /** A download that brings no new record for this long, ms, holds nothing up any more. */
 const DOWNLOAD_STALLED_MS = 1000;
 
+interface Source {
+  readonly peer: string;
+  readonly beganMs: number;
+  /** The number of new records that it has brought. */
+  readonly applied: number;
+  readonly conversation: { readonly lacking?: number };
+}
+
+interface DownloadPort<Exchange> {
+  /** Opens the exchange for a download's race with this number, unless the source is the only holder. */
+  openRival(nowMs: number, source: string, race: number): Exchange | undefined;
+  /** Stops the exchange that has lost a race. */
+  stop(nowMs: number, loser: Exchange): void;
+}
+
 /**
  * Lets a replica that lacks many records fetch them from one member. Exchanges that begin meanwhile wait, because each
- * of them would bring the same records again. Afterwards they find only what that member lacked.
+ * of them would bring the same records again. Afterwards they find only what that member lacked. A source that is
+ * slower than another member is replaced (SourceRace).
  */
-export class Download<Exchange extends { readonly peer: string }> {
+export class Download<Exchange extends Source> {
   /** When the download last brought records. */
   progressMs = Number.NEGATIVE_INFINITY;
+  /** When a download was last complete. */
+  completedMs = Number.NEGATIVE_INFINITY;
+  readonly #port: DownloadPort<Exchange>;
   #current: Exchange | undefined;
+  #race = new SourceRace<Exchange>(0);
   readonly #waiting = new Set<Exchange>();
 
-  /** When takeReleased() has exchanges to return. */
+  constructor(port: DownloadPort<Exchange>) {
+    this.#port = port;
+  }
+
+  /** When tick() or takeReleased() is due. */
   get dueMs(): number {
-    return this.#waiting.size > 0 ? this.progressMs + DOWNLOAD_STALLED_MS : Number.POSITIVE_INFINITY;
+    return Math.min(this.#race.dueMs, this.#waiting.size > 0 ? this.#stalledMs : Number.POSITIVE_INFINITY);
+  }
+
+  get #stalledMs(): number {
+    return this.progressMs + DOWNLOAD_STALLED_MS + this.#race.batchMs;
   }
 
   /** The exchange that is downloading. */
   current(nowMs: number): Exchange | undefined {
-    return nowMs < this.progressMs + DOWNLOAD_STALLED_MS ? this.#current : undefined;
+    return nowMs < this.#stalledMs ? this.#current : undefined;
+  }
+
+  isRival(exchange: Exchange): boolean {
+    return this.#race.rival === exchange;
   }
 
   noteProgress(nowMs: number, exchange: Exchange): void {
-    this.#current = this.current(nowMs) ?? exchange;
+    if (!this.current(nowMs) && this.#current !== exchange) this.#follow(nowMs, exchange);
     if (this.#current === exchange) this.progressMs = nowMs;
+  }
+
+  /** Notes a message that has arrived. `wasIdle` is true when all earlier ones of the exchange have been handled. */
+  noteMessage(nowMs: number, exchange: Exchange, bytes: number, wasIdle: boolean): void {
+    const [source, race] = [this.current(nowMs), this.#race];
+    if (exchange === race.rival && race.noteRival(bytes)) {
+      this.#follow(nowMs, exchange);
+      if (source) this.#port.stop(nowMs, source);
+    } else if (exchange === source && wasIdle) {
+      const batch = { bytes, waitedMs: nowMs - this.progressMs };
+      if (race.noteBatch(nowMs, batch, leftMsOf(this.progressMs, source) - batch.waitedMs))
+        race.rival = this.#port.openRival(nowMs, source.peer, race.count - 1);
+    }
+  }
+
+  tick(nowMs: number): void {
+    if (nowMs >= this.#race.dueMs) this.#stopRival(nowMs);
   }
 
   hold(exchange: Exchange): void {
@@ -38,6 +89,7 @@ export class Download<Exchange extends { readonly peer: string }> {
 
   noteEnd(exchange: Exchange): void {
     this.#waiting.delete(exchange);
+    if (this.isRival(exchange)) this.#race.rival = undefined;
     if (this.#current === exchange) this.#current = undefined;
   }
 
@@ -49,4 +101,22 @@ export class Download<Exchange extends { readonly peer: string }> {
     this.#waiting.clear();
     return released;
   }
+
+  #follow(nowMs: number, source: Exchange): void {
+    if (!this.isRival(source)) this.#stopRival(nowMs);
+    this.#current = source;
+    this.#race = new SourceRace(nowMs);
+    this.progressMs = nowMs;
+  }
+
+  #stopRival(nowMs: number): void {
+    const { rival } = this.#race;
+    if (rival) this.#port.stop(nowMs, rival);
+  }
+}
+
+/** Estimates how long a download goes on after `atMs`, ms. Infinity when the number of its records is unknown. */
+function leftMsOf(atMs: number, { beganMs, applied, conversation }: Source): number {
+  const left = (conversation.lacking ?? 0) - applied;
+  return left < 0 ? Number.POSITIVE_INFINITY : (left * (atMs - beganMs)) / Math.max(1, applied);
 }

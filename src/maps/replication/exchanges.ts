@@ -80,6 +80,10 @@ interface Exchange {
   readonly beganMs: number;
   /** True once the exchange has waited for a download. */
   hasWaited: boolean;
+  /** The number of new records that it has brought. */
+  applied: number;
+  /** True when it brings the records that another download has brought since it began. */
+  isOvertaken: boolean;
   touchedMs: number;
   turns: number;
   /** Received messages that are not handled yet. */
@@ -121,6 +125,8 @@ export interface ExchangeOptions {
   readonly finished: (report: ExchangeReport, nowMs: number) => void;
   /** True when the peer supports compressed messages (see packMessage()). */
   readonly doesUnpack: (peer: string) => boolean;
+  /** Chooses the member that races with a download from `source`, and how to open that exchange (see SourceRace). */
+  readonly rivalOf?: (source: string, race: number) => [peer: string, opening: Opening] | undefined;
   readonly random: () => number;
 }
 
@@ -138,7 +144,13 @@ export class Exchanges {
   readonly #ready: Exchange[] = [];
   /** The last packet of each finished exchange, by exchange key, the oldest first. */
   readonly #lastPackets = new BoundedMap<string, Uint8Array>(FINISHED_MAX);
-  readonly #download = new Download<Exchange>();
+  readonly #download = new Download<Exchange>({
+    openRival: (nowMs, source, race) => {
+      const rival = this.#options.rivalOf?.(source, race);
+      return rival && this.#begin(nowMs, ...rival);
+    },
+    stop: (nowMs, loser) => (this.#download.isRival(loser) ? this.#drop(loser) : this.#interrupt(nowMs, loser)),
+  });
   #lastTicket = 0;
   #accepted = 0;
 
@@ -182,9 +194,14 @@ export class Exchanges {
 
   /** Opens an exchange. */
   begin(nowMs: number, peer: string, opening: Opening): void {
+    this.#begin(nowMs, peer, opening);
+  }
+
+  #begin(nowMs: number, peer: string, opening: Opening): Exchange {
     const exchange = this.#open(nowMs, peer, true, opening);
     const flags = (opening.mode === 'pull' ? FLAG.isOneWay : 0) | (opening.mayWait ? FLAG.mayWait : 0);
     this.#reply(nowMs, exchange, exchange.conversation.begin(nowMs), flags);
+    return exchange;
   }
 
   /** Receives a message of an exchange. `isRepeated` marks a retransmission, sent because the sender got no answer. */
@@ -199,7 +216,8 @@ export class Exchanges {
     const isOpening = !isOpener && number === 0 && input.left > 0 && !this.#lastPackets.has(key);
     const exchange = this.#exchanges.get(key) ?? (isOpening ? this.#accept(nowMs, peer, id, flags, body) : undefined);
     if (!exchange) {
-      if (!isRepeated || isOpening) return;
+      // A batch shows that the other side has missed our packet that stopped the exchange.
+      if (!(isRepeated || body.length > this.#options.packetBytes) || isOpening) return;
       const gone = head(id, FLAG.busy | (isOpener ? FLAG.fromOpener : 0)).toBytes();
       this.#options.send(peer, this.#lastPackets.get(key) ?? gone, false, 0, false);
       return;
@@ -216,6 +234,7 @@ export class Exchanges {
     if ((isRepeated && input.left === 0) || !exchange.retransmission.accept(number, isRepeated, body)) return;
     exchange.areTheyDone = exchange.turns > 0 && (flags & FLAG.last) !== 0;
     exchange.touchedMs = nowMs;
+    this.#download.noteMessage(nowMs, exchange, body.length, exchange.inbox.length === 0);
     while (input.left > 0 && input.refused === undefined) exchange.inbox.push(input.bytes(input.varint()));
     if (input.refused !== undefined || exchange.inbox.length > WINDOW_MAX) {
       this.#end(nowMs, exchange, input.refused ?? 'more messages than may wait');
@@ -260,6 +279,7 @@ export class Exchanges {
 
   /** Repeats unanswered packets. Ends exchanges without activity, and those with members that are gone. */
   tick(nowMs: number, isLive: (peer: string) => boolean): void {
+    this.#download.tick(nowMs);
     this.#resume(nowMs);
     for (const exchange of [...this.#exchanges.values()]) {
       if (!isLive(exchange.peer)) this.#end(nowMs, exchange, 'the other side has gone');
@@ -299,16 +319,16 @@ export class Exchanges {
 
   #open(nowMs: number, peer: string, isOpener: boolean, opening: Opening): Exchange {
     const { strategy, mode, salt: id } = opening;
-    let applied = 0;
     const apply: ReconcileStore['apply'] = (atMs, entries, covers) => {
-      const isDownload = applied + entries.length >= DOWNLOAD_RECORDS;
+      const isDownload = exchange.applied + entries.length >= DOWNLOAD_RECORDS;
       const result = this.#options.store.apply(atMs, entries, covers, {
         nowMs: atMs,
         peer,
         by: 'exchange',
         isDownload,
       });
-      applied += result.applied;
+      exchange.applied += result.applied;
+      exchange.isOvertaken = result.stale > 0 && result.applied === 0 && this.#download.completedMs > exchange.beganMs;
       if (result.applied > 0 && (isDownload || this.#download.current(atMs)))
         this.#download.noteProgress(atMs, exchange);
       return result;
@@ -322,6 +342,8 @@ export class Exchanges {
       conversation,
       retransmission: new Retransmission(),
       hasWaited: false,
+      applied: 0,
+      isOvertaken: false,
       beganMs: nowMs,
       touchedMs: nowMs,
       turns: 0,
@@ -346,6 +368,7 @@ export class Exchanges {
   #mustWait(nowMs: number, exchange: Exchange): boolean {
     const download = this.#download.current(nowMs);
     if (!download || download === exchange || !isUnanswered(exchange) || exchange.areTheyDone) return false;
+    if (this.#download.isRival(exchange)) return false;
     return exchange.inbox.length > 0 && (exchange.opening.mayWait || exchange.peer === download.peer);
   }
 
@@ -358,11 +381,22 @@ export class Exchanges {
 
   /** The answer that has waited says what the peer lacked then. It may have downloaded those records since. */
   #reopen(nowMs: number, exchange: Exchange): void {
-    const { peer, id, opening } = exchange;
-    this.#exchanges.delete(keyOf(peer, id, true));
+    this.#drop(exchange);
+    this.begin(nowMs, exchange.peer, { ...exchange.opening, salt: (exchange.id + 1) >>> 0 });
+  }
+
+  /** Stops a download whose records another one brings. One that must not wait goes on. */
+  #interrupt(nowMs: number, exchange: Exchange): void {
+    if (!exchange.opening.mayWait) return;
+    if (exchange.isOpener) this.#reopen(nowMs, exchange);
+    else this.#endWith(nowMs, exchange, this.#head(exchange, FLAG.busy).toBytes(), 'busy');
+  }
+
+  /** Ends an exchange that we have opened, without a report. */
+  #drop(exchange: Exchange): void {
+    this.#exchanges.delete(keyOf(exchange.peer, exchange.id, true));
     this.#download.noteEnd(exchange);
-    this.#options.send(peer, this.#head(exchange, FLAG.busy).toBytes(), false, 0, false);
-    this.begin(nowMs, peer, { ...opening, salt: (id + 1) >>> 0 });
+    this.#options.send(exchange.peer, this.#head(exchange, FLAG.busy).toBytes(), false, 0, false);
   }
 
   #handle(nowMs: number, exchange: Exchange): void {
@@ -385,6 +419,7 @@ export class Exchanges {
     if (turn.reply) this.#reply(nowMs, exchange, turn.reply, 0);
     else if (turn.isDone && exchange.areTheyDone) this.#end(nowMs, exchange, undefined);
     else if (turn.isDone) this.#endWith(nowMs, exchange, this.#head(exchange, FLAG.over).toBytes());
+    else if (exchange.isOvertaken && exchange.inbox.length === 0) this.#interrupt(nowMs, exchange);
   }
 
   /**
@@ -454,10 +489,10 @@ export class Exchanges {
   }
 
   /** Sends the last packet of an exchange. The other side asks for it again if it is lost. */
-  #endWith(nowMs: number, exchange: Exchange, packet: Uint8Array): void {
+  #endWith(nowMs: number, exchange: Exchange, packet: Uint8Array, problem?: string): void {
     this.#lastPackets.set(keyOf(exchange.peer, exchange.id, exchange.isOpener), packet);
     this.#options.send(exchange.peer, packet, false, 0, false);
-    this.#end(nowMs, exchange, undefined);
+    this.#end(nowMs, exchange, problem);
   }
 
   #end(nowMs: number, exchange: Exchange, problem: string | undefined): void {
@@ -465,6 +500,7 @@ export class Exchanges {
     if (!exchange.isOpener) this.#accepted--;
     assert(this.#accepted >= 0, 'an exchange ends once');
     exchange.inbox.length = 0;
+    if (problem === undefined && exchange.applied >= DOWNLOAD_RECORDS) this.#download.completedMs = nowMs;
     this.#download.noteEnd(exchange);
     this.#resume(nowMs);
     const report: ExchangeReport = {

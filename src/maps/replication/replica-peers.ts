@@ -93,11 +93,18 @@ export class ReplicaPeers {
    * oldest process may have opened the map just now. So the peer that we have known longest is a candidate too.
    */
   oldest(): { readonly name: string; readonly openedMs: number }[] {
-    const all = this.names.map((name) => {
-      const peer = this.#peers.get(name) as Peer;
-      return { name, openedMs: this.#announced(peer) ?? peer.startedMs ?? 0 };
-    });
+    const all = this.names.map((name) => ({ name, openedMs: this.#openedMs(name) }));
     return all[0] ? [all.reduce((a, b) => (b.openedMs < a.openedMs ? b : a)), all[0]] : [];
+  }
+
+  /** The `nearest` peers, beginning with those that have had the map longest. */
+  byAge(): string[] {
+    return [...this.nearest].sort((a, b) => this.#openedMs(a) - this.#openedMs(b) || 0);
+  }
+
+  #openedMs(name: string): number {
+    const peer = this.#peers.get(name) as Peer;
+    return this.#announced(peer) ?? peer.startedMs ?? 0;
   }
 
   /**

@@ -14,6 +14,7 @@ import { ExchangeSchedule } from './exchange-schedule.ts';
 import { type ExchangeMode, type ExchangeReport, Exchanges, type Opening, type Reported } from './exchanges.ts';
 import { HANDOVER_MS_MAX, Handover, type HandoverRequest } from './handover.ts';
 import { InitialSync, type Synced } from './initial-sync.ts';
+import { MissedRecords } from './missed-records.ts';
 import { OwnerExpiry } from './owner-expiry.ts';
 import { isReachable, type Peer } from './peers.ts';
 import type { PushWindow } from './push-window.ts';
@@ -103,6 +104,7 @@ export class Replica {
   readonly #initialSync: InitialSync;
   readonly #history: DeletionHistory;
   readonly #owners: OwnerExpiry;
+  readonly #missed: MissedRecords;
   readonly #comparisonsPort: ComparisonsPort;
   #handover: Handover | undefined;
   readonly #clock: ClusterClock;
@@ -172,6 +174,7 @@ export class Replica {
       store,
       packetBytes: options.packetBytes,
       random: () => prng.unit(),
+      rivalOf: (source, race) => this.#rivalOf(source, race),
       doesUnpack: (peer) => peers.get(peer)?.unpacks === true,
       send: (to, body, isReliable, ticket, isDense) => {
         const sent: Sent = (atMs, isWritten) => this.#exchanges.sent(atMs, ticket, isWritten);
@@ -198,6 +201,7 @@ export class Replica {
       peers,
       hasMap: (name) => this.#replicaPeers.has(name),
     });
+    this.#missed = new MissedRecords(store.node, this.#replicaPeers, prng);
     this.#comparisonsPort = {
       exchange: (atMs, peer, report) =>
         this.#begin(atMs, peer, { report, mode: 'pushPull', mayWait: !this.#exchanges.isLeaving }),
@@ -299,6 +303,7 @@ export class Replica {
   noteRecord(nowMs: number, { writer, timeMs }: StateEntry, arrival: Arrival | undefined): void {
     if (isOwnerWriter(writer)) this.#owners.review(nowMs, nodeOf(writer));
     else if (arrival?.by === 'exchange') this.#initialSync.noteReceived(nowMs, arrival.peer, timeMs);
+    if (arrival?.isDownload && this.#initialSync.hasFinishedAny) this.#missed.noteRecord(this.store.wallMs - timeMs);
   }
 
   /**
@@ -408,7 +413,13 @@ export class Replica {
   get dueMs(): number {
     const isIdle = this.#exchanges.isIdle && !this.store.awaitsTime && this.#given === 0;
     const checkMs = isIdle ? Number.POSITIVE_INFINITY : this.#sweepMs;
-    const ownMs = Math.min(checkMs, this.#schedule.dueMs, this.#collectAtMs, this.#requests.gaps.dueMs);
+    const ownMs = Math.min(
+      checkMs,
+      this.#schedule.dueMs,
+      this.#collectAtMs,
+      this.#requests.gaps.dueMs,
+      this.#missed.dueMs,
+    );
     const waitMs = Math.min(this.#initialSync.dueMs, this.#handover?.dueMs ?? ownMs, this.#owners.dueMs);
     return Math.min(ownMs, waitMs, this.spreader.dueMs, this.#exchanges.dueMs, this.#history.dueMs, this.#verifyMs);
   }
@@ -443,6 +454,8 @@ export class Replica {
       this.#verifyMs = Number.POSITIVE_INFINITY;
       for (const peer of this.#replicaPeers.unannounced()) this.exchange(nowMs, peer);
     }
+    const partner = this.#missed.take(nowMs);
+    if (partner !== undefined) this.exchange(nowMs, partner);
     if (nowMs >= this.#schedule.dueMs) this.#exchangeWithAny(nowMs);
     this.spreader.awaitPeers(nowMs);
     this.spreader.tick(nowMs);
@@ -568,6 +581,15 @@ export class Replica {
     if (this.#exchanges.hasExchangeWith(peer)) this.#schedule.retryUnlessComplete(nowMs);
   }
 
+  /** The oldest replicas race first, because a new one may not have the records yet. */
+  #rivalOf(source: string, race: number): [string, Opening] | undefined {
+    const { strategy, mode, intervalMs } = this.#options;
+    const others = this.#replicaPeers.byAge().filter((name) => name !== source);
+    const peer = others[race % others.length];
+    if (peer === undefined || intervalMs === 0) return undefined;
+    return [peer, { strategy, mode, mayWait: true, salt: this.#prng.next() }];
+  }
+
   #partner(): string | undefined {
     const { distance } = this.#options;
     // Choose a partner in another zone with probability 1 / (members in our zone). Our zone as a whole then compares
@@ -605,6 +627,7 @@ export class Replica {
     if (request) this.#sayAnyLength(peer, BODY.endsWanted, request);
     for (const slot of this.#lacked ?? []) if (this.store.table.has(slot)) this.spreader.add(slot, true);
     this.#lacked = undefined;
+    if (this.#options.intervalMs > 0) this.#missed.noteCompared(nowMs, peer);
   }
 
   #hear(arrival: Arrival, body: Uint8Array): void {

@@ -151,8 +151,8 @@ export class Spreader {
     this.#planComparison(writer);
     if (this.#peers.near.size === 0) return;
     const isForAll = isOrigin || (arrival !== undefined && this.#isFromOutside(arrival, writer));
-    // The other members have the records of a download already, or fetch them in the same way. Only a large zone gets
-    // those of another zone sooner through its slice leaders.
+    // The other members have the records of a download already, or get them in the same way (MissedRecords). Only a
+    // large zone gets those of another zone sooner through its slice leaders.
     if (arrival?.isDownload && this.#options.intervalMs > 0 && (this.isDirect || !isForAll)) return;
     if (!this.isRepaired) this.#addGossip(slot, isOurs);
     else if (isForAll) this.#addForAll(slot, entry, isOurs);
