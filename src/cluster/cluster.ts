@@ -556,6 +556,11 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
     return this.#clock.during(this.#allMaps().request(request, value));
   }
 
+  /** @internal The replicas that an agent keeps of the maps of programs. */
+  standbyMaps(): ClusterMaps['standbys'] {
+    return this.#allMaps().standbys;
+  }
+
   #allMaps(): ClusterMaps {
     this.#require();
     if (this.#stopping) throw stopped();

@@ -32,6 +32,8 @@ export interface MapDriverPort
 export class MapDriver {
   /** Gets what another member has sent with sendRemote(). Returns false when it is malformed. */
   onRemote: ((from: string, body: Uint8Array) => boolean) | undefined;
+  /** Called when holdersOf() may have another result. */
+  onHoldersChange: (() => void) | undefined;
   readonly #port: MapDriverPort;
   readonly #replicator: Replicator;
   readonly #peers: PeerTracker;
@@ -49,6 +51,7 @@ export class MapDriver {
       wallMs: () => port.clock.wallMs(),
       wake: () => this.#wake(),
       remote: (from, body) => this.onRemote?.(from, body) === true,
+      holdersChanged: () => this.onHoldersChange?.(),
       metWriter: (name, openedMs) => {
         this.#peers.noteWriter(name, openedMs);
         this.#wake();
@@ -64,11 +67,16 @@ export class MapDriver {
   /**
    * Opens a map, or returns the open one. For a map that is already open, pass no options. Throws ERR_ARGUMENT_INVALID.
    */
-  open(name: string, options?: MapOptions): ReplicatedMap {
+  open(name: string, options?: MapOptions, isStandby = false): ReplicatedMap {
     const isNew = !this.#replicator.isOpen(name);
-    const map = this.#replicator.open(name, options);
+    const map = this.#replicator.open(name, options, isStandby);
     if (isNew) this.#follow();
     return map;
+  }
+
+  /** Ends the handover of a closed map at once. */
+  discard(name: string): void {
+    this.#replicator.discard(name);
   }
 
   /** Finds the members that have a map, without opening it. */

@@ -104,6 +104,8 @@ export interface ReplicatorOptions extends MapProblems {
    * Called when we see a record whose writer is not yet known as a peer. `openedMs` is when that node opened the map.
    */
   readonly metWriter?: (node: string, openedMs: number) => void;
+  /** Called when holdersOf() may have another result. */
+  readonly holdersChanged?: () => void;
   /** Called with the body of each NOTE.remote. Returns false when it is malformed. */
   readonly remote?: (from: string, body: Uint8Array) => boolean;
 }
@@ -192,7 +194,7 @@ export class Replicator {
   }
 
   /** Opens a map, or returns the open one and ignores `options`. Throws ERR_ARGUMENT_INVALID and ERR_MAP_LIMIT. */
-  open(name: string, options: MapOptions = {}): ReplicatedMap {
+  open(name: string, options: MapOptions = {}, isStandby = false): ReplicatedMap {
     if (RESERVED_MAPS.includes(name))
       throw new HearsayError('ERR_ARGUMENT_INVALID', `map: the name ${JSON.stringify(name)} is reserved; use another`);
     const known = this.#maps.get(name);
@@ -210,10 +212,16 @@ export class Replicator {
     const directory = this.#openDirectory(name);
     if (name !== SERVICES_MAP) this.#fetchDirectory();
     if (known) this.#drop(known);
-    directory.opened(name, resolved.isLocal);
+    directory.opened(name, resolved.isLocal, isStandby);
     const { map, replica } = this.#open(name, resolved, limits, name, (peer) => directory.openedMs(peer, name));
     if (known) replica.inherit(known.replica);
     return map;
+  }
+
+  /** Ends the handover of a closed map at once. */
+  discard(name: string): void {
+    const open = this.#maps.get(name);
+    if (open?.map.isClosed) this.#drop(open);
   }
 
   /** Starts to follow which members have which maps. `first` is the map that is about to be opened, if any. */
@@ -224,6 +232,7 @@ export class Replicator {
     const { map } = this.#open(DIRECTORY, DIRECTORY_OPTIONS, DIRECTORY_LIMITS, first ?? DIRECTORY, announced);
     map.onChange(({ owner = '', key }) => {
       this.#holders.delete(key);
+      this.#options.holdersChanged?.();
       this.#reviewParked();
       const [peer, open] = [this.#peers.get(owner), this.#maps.get(key)];
       if (peer && open) this.#touch(open).replica.notePeers(this.#options.now(), [[peer, peer]]);
@@ -419,6 +428,7 @@ export class Replicator {
     const changes: PeerChange[] = [];
     this.#reviewParked();
     this.#holders.clear();
+    this.#options.holdersChanged?.();
     for (const peer of peers) {
       const { name } = peer;
       if (name === this.#options.node) continue;

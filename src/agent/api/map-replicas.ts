@@ -1,7 +1,11 @@
 // The replicas of programs' maps that API clients make the agent keep.
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { MapRequest } from '../../cluster/features/maps/map-requests.ts';
 import type { Cluster, ClusterMap, MapOptions } from '../../index.ts';
+import { bytesEqual } from '../../util/bytes.ts';
 import { HttpError } from '../http/answers.ts';
 import { KV_MAP } from '../services/kv-store.ts';
+import { WriteCopies } from '../services/write-copies.ts';
 import { askHolder } from './map-holder.ts';
 
 /**
@@ -14,15 +18,44 @@ const OWN_MAPS = [KV_MAP, 'hearsay.services', 'hearsay.shards'];
 const SYNC_MS = 2000;
 
 /** Returns this member's replica of a map. A new one gets the options of a member that holds the map, if any does. */
-export async function replicate(cluster: Cluster, name: string, mayCreate: boolean): Promise<ClusterMap> {
+async function openReplica(cluster: Cluster, name: string, mayCreate: boolean): Promise<ClusterMap> {
   const isOpen = (): boolean => cluster.mapNames().includes(name);
   if (name === 'hearsay.services') cluster.registry();
   const options = isOpen() ? undefined : await optionsOfNew(cluster, name, mayCreate);
   // Other requests may have opened maps during the wait.
   checkRoom(cluster, name);
-  const map = cluster.map(name, isOpen() ? undefined : options);
+  if (isOpen() || !options) return cluster.map(name);
+  return OWN_MAPS.includes(name) ? cluster.map(name, options) : cluster.standbyMaps().open(name, options);
+}
+
+/** Like openReplica(), and waits for the map's contents. */
+export async function replicate(cluster: Cluster, name: string, mayCreate: boolean): Promise<ClusterMap> {
+  const map = await openReplica(cluster, name, mayCreate);
   await map.synced({ signal: AbortSignal.timeout(SYNC_MS) }).catch(() => undefined);
   return map;
+}
+
+/**
+ * Returns a function that resolves when the agent's replica has a write that a holder has made, so that the write
+ * outlives the program. Only the first write of a map normally has to wait.
+ */
+export function keeperOf(cluster: Cluster): (write: MapRequest & { key: string }, value?: Uint8Array) => Promise<void> {
+  const copies = new WeakMap<ClusterMap, WriteCopies>();
+  return async ({ map: name, key }, value) => {
+    const standbys = cluster.standbyMaps();
+    if (standbys.has(name) && standbys.programOf(name) !== undefined) {
+      const kept = cluster.map(name).get(key);
+      if (kept && value ? bytesEqual(kept, value) : kept === value) return;
+      await Promise.race([standbys.follow(name), sleep(SYNC_MS, undefined, { ref: false })]);
+    }
+    const map = await openReplica(cluster, name, false);
+    const partners = (): readonly string[] => {
+      const program = standbys.programOf(name);
+      return program === undefined ? map.peers : [program];
+    };
+    if (!copies.has(map)) copies.set(map, new WriteCopies(cluster, map, partners));
+    await copies.get(map)?.make();
+  };
 }
 
 async function optionsOfNew(cluster: Cluster, name: string, mayCreate: boolean): Promise<MapOptions> {

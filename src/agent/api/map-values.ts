@@ -3,10 +3,9 @@ import { errorMessage } from '../../util/error-message.ts';
 import type { AgentContext } from '../context.ts';
 import { HttpError, json } from '../http/answers.ts';
 import type { HttpRequest, HttpResponse, Route } from '../http/port.ts';
-import { WriteCopies } from '../services/write-copies.ts';
 import { refusing } from './actions.ts';
 import { askHolder } from './map-holder.ts';
-import { replicate } from './map-replicas.ts';
+import { keeperOf } from './map-replicas.ts';
 
 const VALUE_PATH = '/v1/hearsay/maps/:name/value';
 const KEY = { key: 'The key.' };
@@ -77,19 +76,16 @@ export function mapValueRoutes(agent: AgentContext): readonly Route[] {
 }
 
 /** Returns a function that writes to the program's map and to a replica at the agent, which outlives the program. */
-function writerOf({ cluster, log }: AgentContext): (request: MapRequest, value?: Uint8Array) => Promise<unknown> {
-  const copies = new Map<string, WriteCopies>();
+function writerOf({
+  cluster,
+  log,
+}: AgentContext): (request: MapRequest & { key: string }, value?: Uint8Array) => Promise<unknown> {
+  const keep = keeperOf(cluster);
   return async (request, value) => {
-    const { map } = request;
     const { head } = await askHolder(cluster, request, value);
-    if (cluster.mapNames().includes(map)) {
-      if (!copies.has(map)) copies.set(map, new WriteCopies(cluster, cluster.map(map)));
-      await copies.get(map)?.make();
-    } else {
-      await replicate(cluster, map, false).catch((error: unknown) =>
-        log.warn({ map }, `the agent keeps no replica of this write: ${errorMessage(error)}`),
-      );
-    }
+    await keep(request, value).catch((error: unknown) =>
+      log.warn({ map: request.map }, `the agent keeps no replica of this write: ${errorMessage(error)}`),
+    );
     return head;
   };
 }

@@ -91,6 +91,11 @@ export class InitialSync {
     return isOlder;
   }
 
+  /** Notes that `peer` has sent its whole copy, although it has another secret, so that no comparison can confirm it. */
+  noteUnconfirmed(peer: string): void {
+    this.#unfinished.delete(peer);
+  }
+
   /**
    * Returns the members to ask for the map although they have not announced it. The list is empty once we know of
    * MEMBERS replicas. With fewer replicas each one matters, and a member may have just opened the map, with its

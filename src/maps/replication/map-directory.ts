@@ -24,12 +24,16 @@ export const DIRECTORY_OPTIONS: ResolvedMapOptions = resolveMapOptions({
 export const DIRECTORY_LIMITS = checkLimits({ valueBytes: 64, ownRecords: 4 * MAPS_MAX });
 
 const FLAG_LOCAL = 1;
+/** The replica is an agent's, and no program uses it. Releases up to 0.6.0 neither set nor read this flag. */
+const FLAG_STANDBY = 2;
 const NOT_OPEN = new Uint8Array(0);
 
 /** What a node knows about the members that have a map. */
 export interface Holders {
-  /** The members that have announced it: those of our zone first, and then by how long they have had it. */
+  /** The members that have announced it: programs first, then those of our zone, then by how long they have had it. */
   readonly announced: readonly string[];
+  /** The first of these, whose replicas are not standby replicas. */
+  readonly programs: readonly { readonly name: string; readonly openedMs: number }[];
   /** The members of older releases, which may have any map. */
   readonly older: readonly Peer[];
   /** False while the announcements are still being fetched. */
@@ -56,12 +60,12 @@ export class MapDirectory {
     if (first !== SERVICES_MAP) this.closed(SERVICES_MAP);
   }
 
-  opened(map: string, isLocal: boolean): void {
+  opened(map: string, isLocal: boolean, isStandby: boolean): void {
     const key = keyOf(this.#store.node, map);
     if (map === SERVICES_MAP && !this.#store.get(key)) return;
     const out = new MessageWriter(16);
     out.varint(this.#store.wallMs);
-    out.byte(isLocal ? FLAG_LOCAL : 0);
+    out.byte((isLocal ? FLAG_LOCAL : 0) | (isStandby ? FLAG_STANDBY : 0));
     this.#store.overwrite(key, out.toBytes());
   }
 
@@ -74,12 +78,23 @@ export class MapDirectory {
   holdersOf(map: string, all: Iterable<Peer>): Holders {
     const peers = [...all].filter(isReachable);
     const older = peers.filter(({ announces }) => !announces);
-    const announced = peers
+    const holders = peers
       .map((peer) => ({ peer, far: Number(peer.zone !== undefined), ms: this.openedMs(peer, map) ?? Number.NaN }))
       .filter(({ ms }) => Number.isFinite(ms))
-      .sort((a, b) => a.far - b.far || a.ms - b.ms || (a.peer.name < b.peer.name ? -1 : 1))
-      .map(({ peer }) => peer.name);
-    return { announced, older, isFetched: this.isFetched || older.length === peers.length };
+      .map((holder) => ({ ...holder, name: holder.peer.name, standby: Number(this.#isStandby(holder.peer, map)) }))
+      .sort((a, b) => a.standby - b.standby || a.far - b.far || a.ms - b.ms || (a.name < b.name ? -1 : 1));
+    return {
+      announced: holders.map(({ name }) => name),
+      programs: holders.filter(({ standby }) => !standby).map(({ name, ms }) => ({ name, openedMs: ms })),
+      older,
+      isFetched: this.isFetched || older.length === peers.length,
+    };
+  }
+
+  #isStandby(peer: Peer, map: string): boolean {
+    const input = new MessageReader(this.#store.get(keyOf(peer.name, map))?.payload ?? NOT_OPEN);
+    input.varint();
+    return (input.u8() & FLAG_STANDBY) !== 0;
   }
 
   /**

@@ -608,6 +608,8 @@ export class Replica {
     this.stats.entriesByExchange += report.stats.entriesApplied;
     this.#schedule.noteFinished(nowMs, report);
     if (report.isComplete && !report.needsFull) this.#compared(nowMs, report);
+    else if (report.isComplete && report.strategy === CHECKSUM_FIRST.name)
+      this.#initialSync.noteUnconfirmed(report.peer);
     if (!report.isOpener) return;
     if (!report.isComplete) this.stats.exchangesFailed++;
     // If this replica has completed no exchange yet and its partner has gone or lacks the map, try another member at

@@ -14,9 +14,9 @@ export const MAP_REQUEST_MS = 8000;
 /** A read goes to the next holder as well when the first has not answered within this time, ms. */
 const HEDGE_MS = 1000;
 /** How long a request waits for the announcement of a map that may have just been opened, ms. */
-const ANNOUNCED_MS = 1000;
+export const ANNOUNCED_MS = 1000;
 /** How often a request looks at the holders again, ms. That sends nothing. */
-const CHECK_MS = 50;
+export const CHECK_MS = 50;
 /** Limits both our unanswered requests, and those of other members. Further ones fail. */
 const MAP_REQUESTS_MAX = 4096;
 const CLOCKS_MAX = 1024;
@@ -26,6 +26,9 @@ const CLOCKS_MAX = 1024;
  * clock has reached `untilMs`.
  */
 type Serve = (request: MapRequest, value: Uint8Array, untilMs: number) => Promise<Uint8Array | undefined>;
+
+/** The members to ask, the preferred one first. This node may be one of them. */
+type HoldersFor = (request: Pick<MapRequest, 'map' | 'do'>) => readonly string[];
 
 interface Pending {
   /** A write gets a new id each time that it is sent, so that only the latest answer counts. */
@@ -55,6 +58,7 @@ export class MapHolders {
   readonly #driver: MapDriver;
   readonly #clock: Clock;
   readonly #serve: Serve;
+  readonly #holdersFor: HoldersFor;
   readonly #pending = new Map<number, Pending>();
   readonly #writes = new Map<string, MapWrites<Pending>>();
   /** How far each holder's wall clock is ahead of ours, ms. The answer's delay only makes a deadline earlier. */
@@ -63,7 +67,8 @@ export class MapHolders {
   #lastId: number;
   #serving = 0;
 
-  constructor(driver: MapDriver, clock: Clock, serve: Serve) {
+  constructor(driver: MapDriver, clock: Clock, serve: Serve, holdersFor: HoldersFor) {
+    this.#holdersFor = holdersFor;
     this.#driver = driver;
     this.#clock = clock;
     this.#serve = serve;
@@ -133,19 +138,19 @@ export class MapHolders {
 
   #read(nowMs: number, pending: Pending): void {
     const { id, request, asked, awaited } = pending;
-    const next = this.#driver.holdersOf(request.map).announced.find((name) => !asked.has(name));
+    const next = this.#holdersFor(request).find((name) => !asked.has(name));
     if (next === undefined || (awaited.size > 0 && nowMs - pending.askedMs < HEDGE_MS)) return;
     asked.add(next);
     awaited.add(next);
     pending.askedMs = nowMs;
-    this.#driver.sendRemote(next, encodeMixed({ id, request }));
+    this.#send(next, encodeMixed({ id, request }));
   }
 
   #writesTo(map: string): MapWrites<Pending> {
     const writes =
       this.#writes.get(map) ??
       new MapWrites<Pending>({
-        holders: () => this.#driver.holdersOf(map).announced,
+        holders: () => this.#holdersFor({ do: 'set', map }),
         takesBatches: (holder) => this.#aheadMs.has(holder),
         send: (...batch) => this.#write(...batch),
         release: (read) => {
@@ -170,8 +175,12 @@ export class MapHolders {
     });
     const lengths = messages.map(({ length }) => length);
     const isBatch = messages.length > 1 && this.#aheadMs.has(holder);
-    for (const message of isBatch ? [encodeMixed(lengths, ...messages)] : messages)
-      this.#driver.sendRemote(holder, message);
+    for (const message of isBatch ? [encodeMixed(lengths, ...messages)] : messages) this.#send(holder, message);
+  }
+
+  #send(to: string, message: Uint8Array): void {
+    if (to === this.#driver.node) this.#clock.soon(() => this.#receive(to, message));
+    else this.#driver.sendRemote(to, message);
   }
 
   #receive(from: string, body: Uint8Array): boolean {
@@ -205,7 +214,7 @@ export class MapHolders {
   #serveAll(from: string, messages: readonly Uint8Array[]): boolean {
     const all = messages.flatMap((message) => askedIn(message) ?? []);
     if (all.length < messages.length) return false;
-    for (const asked of all) void this.#answer(asked).then((answer) => this.#driver.sendRemote(from, answer));
+    for (const asked of all) void this.#answer(asked).then((answer) => this.#send(from, answer));
     return true;
   }
 

@@ -11,6 +11,7 @@ import { ClusterMap } from './map.ts';
 import { MAP_REQUEST_MS, MapHolders } from './map-holders.ts';
 import { answerFrom, type HeldMap, isWrite, type MapRequest } from './map-requests.ts';
 import type { MapWarning } from './map-warnings.ts';
+import { StandbyMaps } from './standby-maps.ts';
 
 /** How long a leaving node waits for a handover of its maps that makes no progress, ms. */
 const HAND_OVER_IDLE_MS = 2500;
@@ -19,6 +20,7 @@ const HAND_OVER_IDLE_MS = 2500;
  * The maps of one Cluster. They are on the application's thread, so that reading and writing are synchronous.
  */
 export class ClusterMaps {
+  readonly standbys: StandbyMaps;
   readonly #driver: MapDriver;
   readonly #clock: Clock;
   readonly #warn: MapWarning;
@@ -33,7 +35,18 @@ export class ClusterMaps {
     this.#driver = driver;
     this.#clock = clock;
     this.#warn = warn;
-    this.#holders = new MapHolders(driver, clock, (...asked) => this.#serve(...asked));
+    this.#holders = new MapHolders(
+      driver,
+      clock,
+      (...asked) => this.#serve(...asked),
+      (request) => this.standbys.holdersFor(request),
+    );
+    this.standbys = new StandbyMaps({
+      driver,
+      clock,
+      open: (name, options) => this.#open(name, options, true),
+      ask: (request) => this.#holders.ask(request, new Uint8Array(0)),
+    });
     this.#borrowed = new BorrowedMaps(
       clock,
       (name, options) => new ClusterMap(driver.open(name, options), clock, warn, () => {}),
@@ -43,7 +56,6 @@ export class ClusterMaps {
   }
 
   open(name: string, options: MapOptions | undefined): ClusterMap {
-    this.#borrowed.end(name);
     const known = this.#maps.get(name);
     if (known) {
       if (options !== undefined) {
@@ -54,11 +66,16 @@ export class ClusterMaps {
       }
       return known.map;
     }
-    const map = new ClusterMap(this.#driver.open(name, options), this.#clock, this.#warn, () =>
-      this.#maps.delete(name),
-    );
-    this.#maps.set(name, { map, options: { ...options } });
-    return map;
+    return this.#open(name, options, false).map;
+  }
+
+  #open(name: string, options: MapOptions | undefined, isStandby: boolean): HeldMap {
+    this.#borrowed.end(name);
+    const replica = this.#driver.open(name, options, isStandby);
+    const map = new ClusterMap(replica, this.#clock, this.#warn, () => this.#maps.delete(name));
+    const held = { map, options: { ...options } };
+    this.#maps.set(name, held);
+    return held;
   }
 
   /**
@@ -66,8 +83,21 @@ export class ClusterMaps {
    * has. Rejects with ERR_MAP_UNAVAILABLE when there is none.
    */
   async request(request: MapRequest, value: Uint8Array): Promise<Uint8Array> {
+    const { standbys } = this;
+    const lacksProgram = standbys.has(request.map) && standbys.programOf(request.map) === undefined;
+    try {
+      return await this.#request(request, value);
+    } catch (error) {
+      // The limits of a standby replica are those of the last program. The next may have just opened the map.
+      if (!lacksProgram || Object(error).code !== 'ERR_MAP_LIMIT' || !(await standbys.awaitProgram(request.map)))
+        throw error;
+      return this.#request(request, value);
+    }
+  }
+
+  async #request(request: MapRequest, value: Uint8Array): Promise<Uint8Array> {
     const answer =
-      (await this.#serve(request, value)) ??
+      (this.standbys.has(request.map) ? undefined : await this.#serve(request, value)) ??
       (this.#borrowed.has(request.map) ? undefined : await this.#holders.ask(request, value)) ??
       (await this.#serveOlder(request, value)) ??
       // Our program may have opened the map in the meantime.
@@ -84,7 +114,7 @@ export class ClusterMaps {
   ): Promise<Uint8Array | undefined> {
     const held = this.#maps.get(request.map);
     if (!held) return undefined;
-    if (!held.map.isEstablished) await this.#synced(held.map);
+    if (!held.map.isEstablished && request.do !== 'options') await this.#synced(held.map);
     // A write after the handover would be lost, so a leaving node passes it on to the next holder.
     if (this.#maps.get(request.map) !== held || (this.#isLeaving && isWrite(request))) return undefined;
     return this.#clock.wallMs() < untilMs ? answerFrom(held, request, value) : undefined;
@@ -142,6 +172,7 @@ export class ClusterMaps {
    */
   beforeLeaving<T>(timeoutMs: number, leave: (timeoutMs: number) => Promise<T>): Promise<T> {
     this.#isLeaving = true;
+    this.standbys.stop();
     const beganMs = this.#clock.now();
     const idleMs = Math.min(HAND_OVER_IDLE_MS, timeoutMs > 0 ? timeoutMs / 2 : HAND_OVER_IDLE_MS);
     const leftMs = (): number => Math.ceil(Math.max(timeoutMs / 2, timeoutMs - (this.#clock.now() - beganMs)));
@@ -149,6 +180,7 @@ export class ClusterMaps {
   }
 
   stop(): void {
+    this.standbys.stop();
     this.#holders.stop();
     this.#borrowed.stop();
     this.#driver.stop();
