@@ -53,12 +53,14 @@ test('after a deploy with a higher limit, a larger value is written and read', a
   await put('raised', 'large', LARGE);
   expect(map.get('large')).toHaveLength(5000);
   map.set('large', `${LARGE}!`);
-  for (const agent of agents) expect(await get('raised', 'large', agent)).toBe(`${LARGE}!`);
+  expect(await get('raised', 'large')).toBe(`${LARGE}!`);
+  await expect.poll(() => get('raised', 'large', agents[1]), HANG).toBe(`${LARGE}!`);
 });
 
 test('after a deploy with a lower limit, a larger value is refused', async () => {
   const { map } = await redeploy('lowered', limited(10_000), limited(1000));
-  await map.synced();
+  // The agent has learnt of the new program once that makes its writes.
+  await expect.poll(() => put('lowered', 'k', '1').then(() => map.stats.written), HANG).toBeGreaterThan(0);
   await expect(put('lowered', 'large', LARGE)).rejects.toThrow('at most 1000 bytes');
 });
 

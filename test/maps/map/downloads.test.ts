@@ -46,7 +46,7 @@ describe.each(sweep([2], range(8)))('a download of 4 MB, seed %d', (seed) => {
   });
 
   it.each([
-    { slow: ['n0'], mbit: 4, awaitsSync: false },
+    { slow: ['n1', 'n2'], mbit: 4, awaitsSync: false },
     { slow: ['n0'], mbit: 1, awaitsSync: true },
     { slow: ['n0', 'n1'], mbit: 4, awaitsSync: true },
   ])('ends in time when $slow send $mbit Mbit/s, with synced(): $awaitsSync', LONG_SWEEP, (one) => {
