@@ -73,12 +73,6 @@ export class EventBatcher<T> {
     else this.#soon(this.#turn);
   }
 
-  /** The first event of each batch that waits in a lane. */
-  *heads(lane: number): Generator<T> {
-    const batches = this.#lanes[lane];
-    for (let i = 0; i < (batches?.size ?? 0); i++) yield* batches?.at(i)?.events.slice(0, 1) ?? [];
-  }
-
   release(): void {
     this.#isHeld = false;
     if (!this.#scheduled) outsideRequests(this.#turn);
