@@ -43,7 +43,7 @@ beforeAll(async () => {
   server = await startPostgres();
   admin = poolOf();
   await admin.query(`CREATE DATABASE latin ENCODING 'LATIN1' TEMPLATE template0`);
-  for (const name of ['serial', 'texts', 'granted', 'analysed', 'earlier', 'ungranted', 'tied', 'late', 'small'])
+  for (const name of 'serial pipelined texts granted analysed earlier ungranted tied late small large'.split(' '))
     await admin.query(`CREATE DATABASE ${name}`);
   await admin.query('ALTER DATABASE serial SET default_transaction_isolation = serializable');
   await admin.query('CREATE ROLE app LOGIN');
@@ -59,6 +59,7 @@ afterAll(async () => {
 describe.each([
   ['a LATIN1 database', () => poolOf('latin')],
   ['SERIALIZABLE', () => poolOf('serial')],
+  ['a pool with `pipeline: true`', () => poolOf('pipelined', { pipeline: true })],
   ['parsers that return text', () => poolOf('texts', { types: { getTypeParser: () => String } })],
   ['the documented tables, a role without CREATE and one connection', () => poolOf('granted', { user: 'app', max: 1 })],
   ['the foreign key of 0.5.0 and a role that cannot remove it', () => poolOf('tied', { user: 'app' })],
@@ -147,6 +148,30 @@ test('a commit reads no other rows of a set that the statistics do not know', { 
   await Promise.all([store.loadActor('second', 'k2'), store.nextAlarms('second', [0], 1, 3)]);
   const rows = [...JSON.stringify(plans).matchAll(/"(?:Actual Rows|Rows Removed by [\w ]+)":(\d+)/g)];
   expect([plans.length, Math.max(...rows.map(([, count]) => Number(count)))]).toEqual([6, 3]);
+});
+
+test('a poll of 900,000 alarms starts no JIT compiler, and reads only those that it returns', {
+  timeout: 300_000,
+}, async () => {
+  const pool = poolOf('large');
+  const query = vi.fn((...args) => pool.query(...args));
+  const store = postgresStore({ query });
+  await store.nextAlarms('a', [0], 0, 1, LONG_MS);
+  await pool.query(`
+    INSERT INTO hearsay_actor_alarms_v1
+    SELECT 'a', int4send(i), to_json(i::text), i % 256, i, 0, i FROM generate_series(1, 900000) AS i; ANALYZE`);
+  for (const [until, count] of [
+    [0, 0],
+    [900_000, 256 * 64],
+  ]) {
+    expect(await store.nextAlarms('a', range(256), until, 64, LONG_MS)).toHaveLength(count);
+    const [text, values] = query.mock.lastCall;
+    const [plan] = (await pool.query(`EXPLAIN (ANALYZE, FORMAT JSON) ${text}`, values)).rows[0]['QUERY PLAN'];
+    // The default of jit_above_cost.
+    expect(plan.Plan['Total Cost']).toBeLessThan(100_000);
+    const [, rows] = /"Relation Name":"hearsay_actor_alarms_v1".*?"Actual Rows":(\d+)/.exec(JSON.stringify(plan));
+    expect(Number(rows)).toBe(count / 256);
+  }
 });
 
 test('the foreign key of 0.5.0 does not scan the states, although they were few at first', {
@@ -277,13 +302,13 @@ test('a locked table leaves no growing number of blocked server processes', { ti
 
 describe('dead connections', { timeout: 120_000 }, () => {
   /** A pool behind a proxy. After kill() its connections are silent, or reset when they are used. */
-  async function proxied(max = 10) {
+  async function proxied(max = 10, options = {}) {
     const links = new Set();
-
     const proxy = createServer((client) => {
       const upstream = connect(Number(new URL(server.url).port), '127.0.0.1');
       const link = { death: undefined };
       links.add(link);
+      client.on('close', () => links.delete(link));
       client.on('data', (data) =>
         link.death === 'reset' ? client.resetAndDestroy() : link.death || upstream.write(data),
       );
@@ -293,12 +318,12 @@ describe('dead connections', { timeout: 120_000 }, () => {
     }).listen(0, '127.0.0.1');
     await once(proxy, 'listening');
     onTestFinished(() => void proxy.close());
-    const pool = poolOf('postgres', { port: proxy.address().port, idleTimeoutMillis: 0, max });
+    const pool = poolOf('postgres', { port: proxy.address().port, idleTimeoutMillis: 0, max, ...options });
     await Promise.all(range(max).map(() => pool.query('SELECT 1')));
     const kill = (death) => {
       for (const link of links) link.death = death;
     };
-    return { pool, kill };
+    return { pool, kill, links };
   }
 
   test('that hang are closed at the deadline, also that of the first query', async () => {
@@ -308,6 +333,17 @@ describe('dead connections', { timeout: 120_000 }, () => {
     await vi.waitUntil(() => store.acquire('silent', 0, 1, 300).catch(() => false), { timeout: LONG_MS });
     expect(pool.totalCount).toBeLessThanOrEqual(5);
     expect((await pool.query('SELECT 1 AS one')).rows).toEqual([{ one: 1 }]);
+  });
+
+  test('that hang are closed in a pool with `pipeline: true`, which goes on working', async () => {
+    const { pool, kill, links } = await proxied(2, { pipeline: true });
+    const store = postgresStore(pool);
+    await store.acquire('pipeline', 0, 1, LONG_MS);
+    for (const _ of range(3)) {
+      kill('silent');
+      await vi.waitUntil(() => store.acquire('pipeline', 0, 1, 300).catch(() => false), { timeout: LONG_MS });
+    }
+    await vi.waitFor(() => expect(links.size).toBe(pool.totalCount), { timeout: LONG_MS });
   });
 
   test('that are reset fail no call', async () => {

@@ -19,9 +19,13 @@ interface LendingPool extends PostgresPool {
   readonly idleCount: number;
   readonly waitingCount: number;
   readonly options?: { readonly max?: number };
-  connect(): Promise<
-    Omit<Connection, 'wasIdle'> & Record<'on' | 'off', (event: 'error', listener: () => void) => unknown>
-  >;
+  connect(): Promise<LentClient>;
+}
+
+interface LentClient
+  extends Omit<Connection, 'wasIdle'>,
+    Record<'on' | 'off', (event: 'error', listener: () => void) => unknown> {
+  readonly connection?: { readonly stream?: { destroy?(): void } };
 }
 
 /** The size to assume for a pool that does not state one. It is the default of `pg`. */
@@ -99,11 +103,21 @@ async function borrow(pool: PostgresPool): Promise<Connection> {
   // would end the process.
   const ignore = (): void => {};
   client.on('error', ignore);
+  let running = 0;
   return {
     wasIdle,
-    query: (text, values) => client.query(text, values),
+    async query(text, values) {
+      running++;
+      try {
+        return await client.query(text, values);
+      } finally {
+        running--;
+      }
+    },
     release(isBroken) {
       client.release(isBroken);
+      // With `pipeline: true`, `pg` closes a connection only after its statement has ended, which may be never.
+      if (isBroken && running > 0) client.connection?.stream?.destroy?.();
       client.off('error', ignore);
     },
   };

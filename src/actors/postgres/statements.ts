@@ -137,6 +137,9 @@ export const LOAD_ACTOR: Statement<string> = {
 /**
  * Reads the alarms that are due next. Each operation's alarms are aggregated into one row of JSON, because the batcher
  * hands each operation only one result row.
+ *
+ * The inner LIMIT is the largest of the operations' limits. The planner knows its value, so the estimated cost does not
+ * grow with the table. A high estimate would start the JIT compiler, which takes ten times as long as the query.
  */
 export const NEXT_ALARMS: Statement<{
   readonly shards: readonly number[];
@@ -146,10 +149,12 @@ export const NEXT_ALARMS: Statement<{
   text: `
     SELECT i, json_agg(json_build_array(key, shard, due_at))::text AS alarms
     FROM unnest($2::integer[], $3::integer[]) AS given (i, shard), LATERAL (
-      SELECT key, due_at FROM hearsay_actor_alarms_v1 AS alarms
-      WHERE alarms.shard = given.shard AND name = $1 AND due_at <= ($4::bigint[])[i]
+      SELECT * FROM (
+        SELECT key, due_at FROM hearsay_actor_alarms_v1 AS alarms
+        WHERE alarms.shard = given.shard AND name = $1 AND due_at <= ($4::bigint[])[i]
+        ORDER BY due_at LIMIT $6::integer) AS earliest
       ORDER BY due_at LIMIT ($5::integer[])[i]) AS found
-    WHERE ${ON_PRIMARY} AND ${tagged(6)} GROUP BY i`,
+    WHERE ${ON_PRIMARY} AND ${tagged(7)} GROUP BY i`,
   isRead: true,
   isIdempotent: true,
   values: (name, queries, { tag }) => [
@@ -158,6 +163,7 @@ export const NEXT_ALARMS: Statement<{
     queries.flatMap(({ shards }) => shards),
     queries.map(({ until }) => until),
     queries.map(({ limit }) => limit),
+    Math.max(...queries.map(({ limit }) => limit)),
     tag,
   ],
 };
