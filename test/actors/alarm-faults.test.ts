@@ -17,7 +17,7 @@ test.each([
     async function alarm() {
       seen.runs++;
       seen.most = Math.max(seen.most, ++seen.running);
-      await sleep(50);
+      await sleep(alarmConcurrency ? 50 : 500);
       seen.running--;
     }
     const { sim, sleep, setAll, host } = await start(1, { alarm, alarmConcurrency });

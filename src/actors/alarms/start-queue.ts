@@ -1,10 +1,9 @@
 import { BoundedMap } from '../../util/bounded-map.ts';
 import { Fifo } from '../../util/fifo.ts';
+import type { Definition } from '../definition.ts';
 import { LOADS_MAX } from '../load-queue.ts';
+import { type Beginning, HANDLERS_MIN, HandlerLimit } from './handler-limit.ts';
 
-/** The number of places without `alarmConcurrency`, and the most handlers that then run at once. */
-const PLACES = 128;
-export const HANDLERS_MAX = 16_384;
 /** Each handler that runs without congesting the store adds this fraction of a place, so a burst starts ever faster. */
 const GROWTH = 1 / 4;
 /** Maximum number of due alarms that wait for their start. A later poll finds the others again. */
@@ -19,7 +18,10 @@ const GATHER_MS = 20;
 /** How an attempt has ended. 'stalled': the handler has timed out, or the store has failed. */
 export type Ending = 'done' | 'threw' | 'stalled';
 
+export type StartOptions = Pick<Definition, 'alarmConcurrency' | 'timeoutMs'>;
+
 interface StartPort {
+  now(): number;
   isCongested(): boolean;
   after(ms: number, run: () => void): () => void;
   soon(run: () => void): void;
@@ -79,26 +81,27 @@ class Lane {
  * Limits how many alarms of a host run at once, because their handlers share the database and the process with calls.
  * Retries get at most half of the places, so handlers that keep hanging cannot starve the others.
  *
- * Without `alarmConcurrency`, a handler that has begun takes a place only while the store is congested. An attempt needs
- * a commit before its handler begins, so the store's speed paces the starts. Only retries after a stall are then limited
- * to half of the places, since too many handlers at once may have caused it.
+ * Without `alarmConcurrency`, more alarms than there are places run while the store is not congested, up to the
+ * HandlerLimit. An attempt needs a commit before its handler begins, so the store's speed paces the starts. Only retries
+ * after a stall are then limited to half of the places, since too many handlers at once may have caused it.
  */
 export class StartQueue {
   readonly #places: number;
-  readonly #isAdaptive: boolean;
+  /** undefined with `alarmConcurrency`. */
+  readonly #limit: HandlerLimit | undefined;
   readonly #port: StartPort;
   readonly #first = new Lane();
   readonly #retries = new Lane();
   /** The running keys whose handlers have begun. It stays empty with `alarmConcurrency`. */
-  readonly #handling = new Set<string>();
+  readonly #handling = new Map<string, Beginning>();
   /** The keys whose next attempt belongs in #retries. */
   readonly #failed = new BoundedMap<string, true>(WAITING_MAX);
   #isPlanned = false;
   #cancelGathering: (() => void) | undefined;
 
-  constructor(concurrency: number | undefined, port: StartPort) {
-    this.#places = concurrency ?? PLACES;
-    this.#isAdaptive = concurrency === undefined;
+  constructor({ alarmConcurrency, timeoutMs }: StartOptions, port: StartPort) {
+    this.#places = alarmConcurrency ?? HANDLERS_MIN;
+    this.#limit = alarmConcurrency === undefined ? new HandlerLimit(timeoutMs) : undefined;
     this.#port = port;
   }
 
@@ -111,7 +114,7 @@ export class StartQueue {
   run(shard: number, key: string): Promise<void> {
     const lanes = [this.#first, this.#retries];
     const isKnown = lanes.some(({ waiting, running }) => waiting.has(key) || running.has(key));
-    if (isKnown || this.#first.waiting.size + this.#retries.waiting.size >= WAITING_MAX) return Promise.resolve();
+    if (isKnown || this.#waiting >= WAITING_MAX) return Promise.resolve();
     return new Promise((resolve) => {
       (this.#failed.has(key) ? this.#retries : this.#first).add(shard, key, resolve);
       this.#plan();
@@ -119,26 +122,33 @@ export class StartQueue {
   }
 
   onHandling(key: string): void {
-    if (!this.#isAdaptive) return;
-    this.#handling.add(key);
+    if (!this.#limit) return;
+    this.#handling.set(key, this.#limit.begin(this.#port.now(), this.#handling.size + 1));
     this.#plan();
   }
 
   /** Frees the place of a handler that has ended. Its commit needs none. */
   release(key: string, ending: Ending): void {
-    if (ending === 'stalled' || (ending === 'threw' && !this.#isAdaptive)) this.#failed.set(key, true);
+    if (ending === 'stalled' || (ending === 'threw' && !this.#limit)) this.#failed.set(key, true);
     else this.#failed.delete(key);
+    const beginning = this.#handling.get(key);
+    if (beginning && ending !== 'stalled') this.#limit?.end(this.#port.now(), beginning, this.running + this.#waiting);
     this.#handling.delete(key);
     this.#first.running.delete(key);
     this.#retries.running.delete(key);
     this.#plan();
   }
 
+  get #waiting(): number {
+    return this.#first.waiting.size + this.#retries.waiting.size;
+  }
+
   /** The number of alarms that may start now. */
   get #free(): number {
     const { running } = this;
-    if (this.#handling.size === 0 || this.#port.isCongested()) return this.#places - running;
-    return Math.min(HANDLERS_MAX, this.#places + Math.floor((1 + GROWTH) * this.#handling.size)) - running;
+    if (!this.#limit || this.#handling.size === 0 || this.#port.isCongested()) return this.#places - running;
+    const paced = this.#places + Math.floor((1 + GROWTH) * this.#handling.size);
+    return Math.min(this.#limit.at(this.#port.now()), paced) - running;
   }
 
   #nextLane(): Lane | undefined {
@@ -151,7 +161,7 @@ export class StartQueue {
     if (this.#isPlanned || !this.#nextLane()) return;
     const free = this.#free;
     if (2 * free >= this.#places) this.#startSoon();
-    // No event tells when congestion ends, so the timer also checks for that.
+    // No event tells when congestion ends or the limit lapses, so the timer also checks for that.
     else if (free > 0 || this.#handling.size > 0)
       this.#cancelGathering ??= this.#port.after(GATHER_MS, () => this.#startSoon());
   }
