@@ -20,8 +20,8 @@ export interface Effect {
   readonly failure?: { readonly error: unknown; readonly attempt: number };
   /** True when an alarm's handler has run to its end. */
   readonly isHandled?: boolean;
-  /** True when an alarm has not run, because it must wait for its turn (see Suspects). */
-  readonly isSuspect?: boolean;
+  /** The crashes of an alarm that has not run, because it must wait for its turn (see Suspects). */
+  readonly suspectedOf?: number;
 }
 
 export interface Invocation {

@@ -1,6 +1,7 @@
 import {
   type ActorStore,
   type AlarmStore,
+  deletesActor,
   earliest,
   type NextAlarm,
   type StoredActor,
@@ -36,7 +37,8 @@ export function memoryStore({ around = (_, run) => run() }: MemoryStoreOptions =
     if (table?.tokens.get(shard) !== token) return undefined;
     for (const [key, state] of changes) {
       if (state) table.states.set(key, { version: state.version, json: state.json });
-      else for (const rows of [table.states, table.alarms]) rows.delete(key);
+      else table.states.delete(key);
+      if (deletesActor(changes, key)) table.alarms.delete(key);
     }
     return table;
   };

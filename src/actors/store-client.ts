@@ -2,6 +2,7 @@ import type { ShardClock } from '../index.ts';
 import type { StorePort } from '../util/actor-hooks.ts';
 import { errorMessage } from '../util/error-message.ts';
 import { hashOf } from '../util/rendezvous.ts';
+import { withMarkAsFailure } from './alarms/due-marks.ts';
 import { Deadline } from './deadline.ts';
 import type { Definition } from './definition.ts';
 import { LoadQueue } from './load-queue.ts';
@@ -84,10 +85,11 @@ export class StoreClient {
       throw new Error('too many actors wait to be loaded');
     }
     try {
-      return await this.#watched(
+      const stored = await this.#watched(
         'load',
         () => this.#alarmStore?.loadActor(name, key, timeoutMs) ?? this.#store.load(name, key, timeoutMs),
       );
+      return withMarkAsFailure(stored);
     } finally {
       this.#loads.leave();
     }

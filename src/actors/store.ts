@@ -48,7 +48,7 @@ export interface ActorStore {
 export interface StoredAlarm {
   /** The time for which the alarm was set. */
   readonly at: number;
-  /** How often its handler has failed. */
+  /** How often its handler has failed or was cut short. The next `attempt` is one more. */
   readonly failures: number;
   /**
    * When the alarm runs next. This is later than `at` if a run has failed, or if `at` was already past when the alarm
@@ -101,6 +101,42 @@ export const HAS_QUEUE: unique symbol = Symbol.for('hearsay.actors.hasQueue');
 /** A store that knows whether queries wait for a connection of its pool. */
 export interface PooledStore extends ActorStore {
   [HAS_QUEUE]?(): boolean;
+}
+
+const CRASHES: unique symbol = Symbol.for('hearsay.actors.crashes');
+
+/**
+ * The number of an alarm's attempts in a row that have ended without a stored result, as in a crash. It is undefined if
+ * the store has not kept it.
+ */
+export function crashesOf(alarm: StoredAlarm): number | undefined {
+  return (alarm as { readonly [CRASHES]?: number })[CRASHES];
+}
+
+/** The count is not enumerable, because a program's own store may turn each property of an alarm into a column. */
+export function withCrashes(alarm: StoredAlarm, crashes: number | undefined): StoredAlarm {
+  return crashes === undefined ? alarm : Object.defineProperty({ ...alarm }, CRASHES, { value: crashes });
+}
+
+const RECREATED: unique symbol = Symbol.for('hearsay.actors.recreated');
+type Changes = StateChanges & { readonly [RECREATED]?: Set<string> };
+
+/** Adds a change to those of one commit, and remembers if it replaces a deletion. */
+export function addChange(
+  changes: Map<string, StoredState | undefined>,
+  key: string,
+  state: StoredState | undefined,
+): void {
+  if (state && changes.has(key) && !changes.get(key)) {
+    const keys = (changes as Changes)[RECREATED] ?? new Set();
+    Object.defineProperty(changes, RECREATED, { value: keys.add(key) });
+  }
+  changes.set(key, state);
+}
+
+/** True if a commit deletes the actor of one of its keys, even if it also creates the next one. */
+export function deletesActor(changes: Changes, key: string): boolean {
+  return !changes.get(key) || changes[RECREATED]?.has(key) === true;
 }
 
 export function keepsAlarms(store: ActorStore): store is AlarmStore {

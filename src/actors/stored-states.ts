@@ -2,7 +2,7 @@ import type { ShardClock } from '../index.ts';
 import { errorMessage } from '../util/error-message.ts';
 import { StateCache } from './state-cache.ts';
 import type { Session, States } from './states.ts';
-import { isUnchanged, type StateChanges, type StoredActor } from './store.ts';
+import { addChange, isUnchanged, type StateChanges, type StoredActor } from './store.ts';
 import type { StoreClient } from './store-client.ts';
 import { MOVED, Refusal } from './wire.ts';
 
@@ -171,7 +171,7 @@ class FencedSession implements Session {
     const last = this.#waiting.at(-1);
     const batch = last && last.characters < COMMIT_CHARACTERS ? last : this.#addBatch();
     batch.characters += (state?.json.length ?? 0) - (batch.changes.get(key)?.json.length ?? 0);
-    batch.changes.set(key, state);
+    addChange(batch.changes, key, state);
     if (batch !== this.#waiting[0] || batch.sendByMs !== undefined)
       batch.sendByMs = Math.max(batch.sendByMs ?? 0, sendByMs);
   }

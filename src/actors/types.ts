@@ -41,7 +41,7 @@ export interface AlarmContext extends ActorContext {
 export interface AlarmRun {
   /** The time that the alarm was set to, ms since 1970. */
   readonly at: number;
-  /** The number of this attempt: 1, plus the failures so far. With a store, a crash counts if the handler ran alone. */
+  /** The number of this attempt: 1, plus the failures so far. It is at least 2 if the handler may have run before. */
   readonly attempt: number;
 }
 
@@ -110,8 +110,8 @@ export interface ActorsOptions<State, Methods> extends Pick<ShardsOptions, 'coun
    */
   readonly alarm?: ((this: AlarmContext, state: NoInfer<State>, run: AlarmRun) => unknown) | undefined;
   /**
-   * Maximum number of `alarm` handlers that one host runs at once. Further alarms wait. By default the limit is 128
-   * while the store is congested, and 16,384 otherwise.
+   * Maximum number of `alarm` handlers that one host runs at once. Further alarms wait. By default the limit is 128,
+   * and rises to at most 16,384 while that slows down neither the handlers nor the store.
    */
   readonly alarmConcurrency?: number | undefined;
   /** Where state survives a crash. Without it, state lives in memory and moves with its shard. */

@@ -233,5 +233,37 @@ test('a handler that ends on its signal runs again at once at the next owner', a
   await sim.untilAsync(() => attempts.length === 1, 1000);
   await sim.cluster(await ownerOf('k')).leave();
   await sim.runAsync(100);
-  expect(attempts).toEqual([1, 1]);
+  expect(attempts).toEqual([1, 2]);
+});
+
+test.each([
+  ['a store', memoryStore],
+  ['no store', () => undefined],
+])('a handler that five deploys interrupt stays at attempt 2, with %s', LONG, async (_, storeOf) => {
+  const attempts = [];
+  function alarm(_, { attempt }) {
+    attempts.push(attempt);
+    return new Promise((resolve) => this.signal.addEventListener('abort', resolve));
+  }
+  const { sim, host, setAll } = await start(1, { alarm, store: storeOf(), timeoutMs: 60_000 });
+  await setAll(['k'], 0);
+  for (let i = 1; i <= 5; i++) {
+    await host(`h${i}`).shards.ready();
+    await sim.cluster(`h${i - 1}`).leave();
+    await sim.runAsync(3000);
+  }
+  expect([attempts.length >= 6, attempts[0], new Set(attempts.slice(1))]).toEqual([true, 1, new Set([2])]);
+});
+
+test('without a store, a handler that the loss of its quorum cuts short runs again with attempt 2', LONG, async () => {
+  const attempts = [];
+  const alarm = (_, { attempt }) => attempts.push(attempt) === 1 && new Promise(() => {});
+  const { sim, setAll } = await start(3, { alarm, store: undefined, quorum: 2, timeoutMs: 60_000 });
+  await setAll(['k'], 0);
+  await sim.untilAsync(() => attempts.length === 1, 1000);
+  const heals = ['h0', 'h1'].map((name) => sim.partition([name]));
+  await sim.runAsync(8000);
+  for (const heal of heals) heal();
+  await sim.untilAsync(() => attempts.length === 2, 120_000);
+  expect(attempts).toEqual([1, 2]);
 });

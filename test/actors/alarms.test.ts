@@ -263,6 +263,27 @@ describe('with a store', () => {
     expect([await caller.get('k').read(), await store.nextAlarms('a', [0], 2 ** 50, 9)]).toEqual([IDLE, []]);
   });
 
+  test('an actor that a host without a handler deletes and creates again in one commit has no alarm', async () => {
+    let commits = 0;
+    const around = (operation, run) => {
+      if (operation === 'commit') commits++;
+      return run();
+    };
+    const { sim, caller, host } = await startActors(1, { ...TIMERS, count: 1, store: memoryStore({ around }) });
+    await setAll(caller, ['again', 'kept'], 60_000);
+    const plain = host('plain', { alarm: undefined });
+    await plain.shards.ready();
+    await sim.cluster('h0').leave();
+    const [again, kept] = [plain.get('again'), plain.get('kept')];
+    await Promise.all([again.touch(), kept.touch()]);
+    commits = 0;
+    await Promise.all([again.remove(), again.touch(), again.remove(), again.touch(), kept.touch()]);
+    expect(commits).toBe(1);
+    await host('h0').shards.ready();
+    await sim.cluster('plain').leave();
+    expect(await readAll(caller, ['again', 'kept'])).toEqual([IDLE, { lateMs: [], isSet: true }]);
+  });
+
   test('that keeps no alarms, calls work and setAlarm() says what is missing', async () => {
     const { acquire, load, commit } = memoryStore();
     const { caller } = await startActors(1, { ...TIMERS, store: { acquire, load, commit } });
@@ -299,5 +320,5 @@ test('a handler that hangs delays the handoff of its shard by half a second, and
   expect([sim.nowMs - beganMs < 1000, signals[0].aborted]).toEqual([true, true]);
   await sim.untilAsync(() => signals.length === 2, 4000);
   expect(sim.nowMs - beganMs).toBeCloseTo(4000, -2);
-  expect(await caller.get('k').read()).toEqual({ lateMs: [1], isSet: false });
+  expect(await caller.get('k').read()).toEqual({ lateMs: [2], isSet: false });
 });

@@ -3,10 +3,11 @@ import { createRequire } from 'node:module';
 import { pathToFileURL } from 'node:url';
 import { Cluster } from 'hearsay';
 import * as current from 'hearsay/actors';
-import { expect, onTestFinished, test, vi } from 'vitest';
+import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { startPostgres } from '../../scripts/postgres.ts';
 import { patient } from '../actors/store-contract.ts';
 import { importRelease } from './harness.ts';
+import { HANG, runUntilKilled } from './killed-host.ts';
 
 const { Pool } = createRequire(`${process.env['INTEROP_POSTGRES']}/`)('pg');
 const COUNTERS = { init: () => ({ n: 0 }), methods: { add: (state) => ++state.n }, timeoutMs: 30_000 };
@@ -150,4 +151,60 @@ test('a store of 0.5.0 keeps working when its foreign key is removed, and does n
     foreignKeys.push((await pool.query(`SELECT FROM pg_constraint WHERE contype = 'f'`)).rowCount);
   }
   expect(foreignKeys).toEqual([1, 0, 0, 0, 0]);
+});
+
+describe('on one database', { timeout: 300_000 }, () => {
+  const next = { Cluster, ...current };
+  async function newPool() {
+    const server = await startPostgres();
+    onTestFinished(() => server.remove());
+    return new Pool({ connectionString: server.url }).on('error', () => {});
+  }
+
+  // Guarantees actor-10, release-2
+  test('handlers that a crash of 0.6.0 has cut short see attempt 2, and so do ours after a rollback', async () => {
+    const latest = await actorsOf('INTEROP_LATEST');
+    for (const [first, second] of [
+      [latest, next],
+      [next, latest],
+    ]) {
+      const pool = await newPool();
+      expect(await runUntilKilled(first, pool, { keys: 100, isNew: true, alarm: HANG })).toEqual([1]);
+      expect(await runUntilKilled(second, pool, { keys: 100, alarm: HANG })).toEqual([2]);
+    }
+  });
+
+  // Guarantee release-2
+  test('the retries that 0.5.0 has stored with jitter run again soon after a crash', async () => {
+    const pool = await newPool();
+    // A crash of 0.5.0 leaves each alarm with one failure. The jitter of about 30 looks like a mark of 0.6.0.
+    await runUntilKilled(await actorsOf('INTEROP_ROUTED'), pool, { keys: 1000, isNew: true, alarm: HANG });
+    expect(await runUntilKilled(next, pool, { keys: 1000, alarm: HANG })).toEqual([2]);
+    expect(Math.max(...(await runUntilKilled(next, pool, { keys: 1000, alarm() {} })))).toBeLessThanOrEqual(3);
+  });
+
+  test.each(['INTEROP_FIRST_ACTORS', 'INTEROP_ROUTED', 'INTEROP_LATEST'])(
+    "a host of %s without a handler deletes a canary's alarms with their actors",
+    async (variable) => {
+      const pool = await newPool();
+      const [plain, canary] = [await actorsOf(variable), current].map(({ postgresStore }) =>
+        patient(postgresStore(pool)),
+      );
+      const acquire = (store) => store.acquire('a', 0, 1);
+      const all = (keys, actor) => new Map(keys.map((key) => [key, actor]));
+      const state = { version: 1, json: '[]' };
+      await acquire(plain);
+      await canary.commitActors(
+        'a',
+        0,
+        await acquire(canary),
+        all(KEYS, { ...state, alarm: { at: 1, failures: 0, dueAt: 1 } }),
+      );
+      const token = await acquire(plain);
+      await plain.commit('a', 0, token, all(KEYS.slice(50), undefined));
+      await plain.commit('a', 0, token, all(KEYS, state));
+      const alarms = await canary.nextAlarms('a', [0], 9, KEYS.length);
+      expect(alarms.map(({ key }) => key).sort()).toEqual(KEYS.slice(0, 50).sort());
+    },
+  );
 });

@@ -32,13 +32,17 @@ async function load(name: string, kind: string, commit: string) {
   const run = (program, ...args) => promisify(execFile)(postgresProgram(program), [`--dbname=${url}`, ...args]);
   const [archive, script] = [join(folder, `${name}.dump`), join(folder, `${name}.sql`)];
   await run('psql', ...PSQL, '-f', tablesOf(kind, commit));
-  await run('pg_dump', '-Fc', '-f', archive);
-  await run('pg_dump', '--clean', '-f', script);
+  const dump = async () => {
+    await run('pg_dump', '-Fc', '-f', archive);
+    await run('pg_dump', '--clean', '-f', script);
+  };
+  await dump();
   const tables = TABLES.slice(0, kind === 'alarms' ? 4 : 3);
   const truncate = () => pool.query(tables.map((table) => `TRUNCATE ${table}`).join(';'));
   const rowsOf = async (table) => (await pool.query(`SELECT * FROM ${table} AS row ORDER BY row`)).rows;
   return {
     pool,
+    dumpAgain: dump,
     expected: JSON.parse(readText(`test/released/${commit}/${kind}.expected.json`)),
     runHost: () => readDatabase(ROOT, pool, kind === 'alarms'),
     rows: () => Promise.all(tables.map(rowsOf)),
@@ -68,3 +72,17 @@ test.concurrent.for([...RECORDED, ['alarms', 'a49107c7', 'tied']])(
     }
   },
 );
+
+test('tables on which this version has run come back from each kind of dump', { timeout: 300_000 }, async ({
+  expect,
+}) => {
+  const { runHost, dumpAgain, rows, restores } = await load('current', 'alarms', 'd50a9075');
+  await runHost();
+  await dumpAgain();
+  const dumped = await rows();
+  for (const [way, restore] of Object.entries(restores)) {
+    await runHost();
+    await restore();
+    expect(await rows(), way).toEqual(dumped);
+  }
+});

@@ -4,10 +4,10 @@ import { backoffMs } from '../../util/backoff.ts';
 import type { Method } from '../definition.ts';
 import { apply, type Effect, type Invocation, NO_RESULT, versionRefusal } from '../invoke.ts';
 import type { Session } from '../states.ts';
-import type { StoredActor, StoredAlarm } from '../store.ts';
+import { crashesOf, type StoredActor, type StoredAlarm, withCrashes } from '../store.ts';
 import type { AlarmRun } from '../types.ts';
 import { ALARM } from '../wire.ts';
-import { crashesOf, withCrashes } from './crash-count.ts';
+import { unmarked } from './due-marks.ts';
 import type { ShardAlarms } from './shard-alarms.ts';
 import { type RunningAttempt, SUSPECT_CRASHES, type Suspects } from './suspects.ts';
 
@@ -43,25 +43,33 @@ export class AlarmAttempt {
     if (!hasAlarm(stored) || stored.alarm.dueAt > host.wallMs()) return { answer: NO_RESULT, state: stored };
     const { at, failures } = stored.alarm;
     const attempt = failures + 1;
-    const crashes = host.definition.store ? crashesOf(stored.alarm) : 0;
-    const unrun = (dueAt: number): Effect => ({ answer: NO_RESULT, state: moved(stored, failures, dueAt, crashes) });
+    const postponed = (dueAt: number, count: number): Effect => ({
+      answer: NO_RESULT,
+      state: moved(stored, count, dueAt, crashesOf(stored.alarm)),
+    });
     const refusal = versionRefusal(host.definition, stored);
     if (refusal) {
       // This is no failure of the handler and is not counted, so the backoff follows from how late the alarm is.
       const tries = 1 + Math.log2(1 + (host.wallMs() - at) / UNREADABLE.firstMs);
       const dueAt = host.wallMs() + backoffMs(UNREADABLE, tries, host.random());
-      return { ...unrun(dueAt), failure: { error: refusal, attempt } };
+      return { ...postponed(dueAt, failures), failure: { error: refusal, attempt } };
     }
-    if (crashes >= SUSPECT_CRASHES && !this.#alarms?.hasTurn(key))
-      return { answer: NO_RESULT, state: stored, isSuspect: true };
-    if (host.definition.store) await this.#storeAsCrashed(session, stored, crashes);
-    if (this.#isInterrupted) return unrun(stored.alarm.dueAt);
+    // However this run ends, the next one must know that it is not the first.
+    const begun = Math.max(1, failures);
+    if (host.definition.store) {
+      // Where the store keeps no count, any failure may have been a crash.
+      const crashes = crashesOf(stored.alarm) ?? Math.min(failures, SUSPECT_CRASHES);
+      if (crashes >= SUSPECT_CRASHES && !this.#alarms?.hasTurn(key))
+        return { answer: NO_RESULT, state: stored, suspectedOf: crashes };
+      await this.#storeAsCrashed(session, stored, crashes);
+    } else session.write(key, moved(stored, begun, stored.alarm.dueAt, undefined), NEVER);
+    if (this.#isInterrupted) return postponed(stored.alarm.dueAt, failures);
     const timeoutAt = host.wallMs() + host.definition.timeoutMs;
     this.#alarms?.onHandling(key);
     return new Promise((resolve) => {
       // The handler ignores its signal. The next owner waits for its timeout, so that the two runs do not overlap.
-      this.#stopWaiting = () => resolve(unrun(timeoutAt));
-      const end = (effect: Effect): void => resolve(this.#isInterrupted ? unrun(host.wallMs()) : effect);
+      this.#stopWaiting = () => resolve(postponed(timeoutAt, begun));
+      const end = (effect: Effect): void => resolve(this.#isInterrupted ? postponed(host.wallMs(), begun) : effect);
       this.#handle(stored, { at, attempt }).then(
         (effect) => end({ ...effect, isHandled: true }),
         (error) => end(this.#failed(stored, error)),
@@ -94,7 +102,7 @@ export class AlarmAttempt {
     else this.#alarms?.onAttempted(key, effect && !run.signal.aborted ? 'threw' : 'stalled');
   }
 
-  /** Aborts the handler and discards its changes. The attempt does not count. */
+  /** Aborts the handler and discards its changes. This counts as a failure only if it is the first. */
   interrupt(reason: Error): void {
     const { host, run } = this.#invocation;
     this.#isInterrupted = true;
@@ -112,14 +120,19 @@ export class AlarmAttempt {
     const { failures } = stored.alarm;
     // An alarm that is blamed for this crash is also blamed for those that led up to it.
     const blamed = Math.max(failures, crashes) + 1;
+    // One that is not blamed gets only its first failure. Without a stored count, it needs enough to become a suspect.
+    const spared = Math.max(
+      failures,
+      crashesOf(stored.alarm) === undefined ? Math.min(crashes + 1, SUSPECT_CRASHES) : 1,
+    );
     const dueAt = this.#retryAt(blamed);
     const commit = async (count: number): Promise<void> => {
       session.write(key, moved(stored, count, dueAt, crashes + 1), NEVER);
       await session.confirm();
     };
     // If that commit fails, so does the session, and with it this attempt.
-    this.#running = { crashes, unblame: () => commit(failures).catch(() => undefined) };
-    await commit(suspects.enter(this.#running, this.#alarms?.isInBurst === true) ? blamed : failures);
+    this.#running = { crashes, unblame: () => commit(spared).catch(() => undefined) };
+    await commit(suspects.enter(this.#running, this.#alarms?.isInBurst === true) ? blamed : spared);
     // Wait for at most one more round trip, because the other alarm's row may be locked.
     if (suspects.unblaming) await Promise.race([suspects.unblaming, session.confirm()]);
   }
@@ -157,6 +170,6 @@ function hasAlarm(stored: StoredActor | undefined): stored is AlarmedActor {
   return Boolean(stored?.alarm);
 }
 
-function moved(stored: AlarmedActor, failures: number, dueAt: number, crashes: number): StoredActor {
-  return { ...stored, alarm: withCrashes({ at: stored.alarm.at, failures, dueAt }, crashes) };
+function moved(stored: AlarmedActor, failures: number, dueAt: number, crashes: number | undefined): StoredActor {
+  return { ...stored, alarm: withCrashes(unmarked({ at: stored.alarm.at, failures, dueAt }), crashes) };
 }

@@ -109,9 +109,9 @@ export class ShardAlarms {
   }
 
   /** Called when the result of an attempt has committed. */
-  onRun(key: string, { state, failure, isHandled, isSuspect }: Effect): void {
-    if (isSuspect) {
-      this.#awaitTurn(key);
+  onRun(key: string, { state, failure, isHandled, suspectedOf }: Effect): void {
+    if (suspectedOf) {
+      this.#awaitTurn(key, suspectedOf);
       return;
     }
     const port = this.#port;
@@ -131,10 +131,10 @@ export class ShardAlarms {
     this.#timers.clear();
   }
 
-  #awaitTurn(key: string): void {
+  #awaitTurn(key: string, crashes: number): void {
     if (this.#turns.has(key)) return;
     this.#turns.set(key, false);
-    this.#port.suspects.enqueue(async () => {
+    this.#port.suspects.enqueue(crashes, async () => {
       this.#turns.set(key, true);
       if (!this.#isClosed) await this.#port.starts.run(this.#id, key);
       this.#turns.delete(key);

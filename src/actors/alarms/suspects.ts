@@ -6,10 +6,22 @@ import { assert } from '../../util/assert.ts';
  * first one all alarms run again without waiting for each other.
  */
 export const SUSPECT_CRASHES = 2;
-/** Suspects run one at a time if that takes no longer than this for all of them, ms. Otherwise they run in groups. */
-const SERIAL_MS = 4000;
-/** The largest share of the waiting suspects in one group. Each further crash narrows the search by this factor. */
-const GROUP_SHARE_MAX = 1 / 4;
+/**
+ * All suspects get their turn within this time, in groups as small as that allows, ms. It doubles with each further crash,
+ * which makes the groups smaller.
+ */
+const ROUND = { firstMs: 6000, maxMs: 48_000 };
+
+/** The suspects with the same number of crashes. */
+interface Round {
+  /** Its size is bounded by the polls, which keep returning these alarms in place of later ones. */
+  readonly waiting: (() => Promise<void>)[];
+  readonly endMs: number;
+  /** The number of its suspects, including those that have had their turn. */
+  size: number;
+  /** How long its last turn took. */
+  turnMs: number;
+}
 
 export interface RunningAttempt {
   /** The number of crashes in a row that have cut the earlier attempts short. */
@@ -27,9 +39,8 @@ export class Suspects {
   /** Set while the store may still blame an attempt that is no longer alone. */
   unblaming: Promise<void> | undefined;
   readonly #clock: ShardClock;
-  /** Its size is bounded by the polls, which keep returning these alarms in place of later ones. */
-  readonly #waiting: (() => Promise<void>)[] = [];
-  #isTakingTurns = false;
+  /** By number of crashes. */
+  readonly #rounds = new Map<number, Round>();
   #running = 0;
   #runningAfterCrash = 0;
   #blamed: RunningAttempt | undefined;
@@ -68,9 +79,14 @@ export class Suspects {
   }
 
   /** Calls `run` when it is this suspect's turn. The turn lasts until its promise resolves. */
-  enqueue(run: () => Promise<void>): void {
-    this.#waiting.push(run);
-    if (!this.#isTakingTurns) void this.#takeTurns();
+  enqueue(crashes: number, run: () => Promise<void>): void {
+    const isIdle = this.#rounds.size === 0;
+    const endMs = this.#clock.now() + Math.min(ROUND.maxMs, ROUND.firstMs * 2 ** (crashes - SUSPECT_CRASHES));
+    const round = this.#rounds.get(crashes) ?? { waiting: [], endMs, size: 0, turnMs: 0 };
+    this.#rounds.set(crashes, round);
+    round.waiting.push(run);
+    round.size++;
+    if (isIdle) void this.#takeTurns();
   }
 
   #isAlone({ crashes }: RunningAttempt): boolean {
@@ -84,14 +100,21 @@ export class Suspects {
   }
 
   async #takeTurns(): Promise<void> {
-    this.#isTakingTurns = true;
-    let turnMs = 0;
-    while (this.#waiting.length > 0) {
-      const size = Math.floor(this.#waiting.length * Math.min(GROUP_SHARE_MAX, turnMs / SERIAL_MS));
+    while (this.#rounds.size > 0) {
+      // The least suspected go first, so that they have ended before the next crash.
+      const crashes = Math.min(...this.#rounds.keys());
+      const round = this.#rounds.get(crashes) as Round;
       const beganMs = this.#clock.now();
-      await Promise.all(this.#waiting.splice(0, Math.max(1, size)).map((run) => run()));
-      turnMs = this.#clock.now() - beganMs;
+      await Promise.all(round.waiting.splice(0, groupSize(round, beganMs)).map((run) => run()));
+      round.turnMs = this.#clock.now() - beganMs;
+      if (round.waiting.length === 0) this.#rounds.delete(crashes);
     }
-    this.#isTakingTurns = false;
   }
+}
+
+/** A group has at most half of its round, so that a crash always narrows the search. */
+function groupSize({ waiting, endMs, size, turnMs }: Round, nowMs: number): number {
+  if (turnMs <= 0) return 1;
+  const turns = 1 + Math.floor(Math.max(0, endMs - nowMs) / turnMs);
+  return Math.ceil(Math.min(waiting.length / turns, size / 2));
 }

@@ -3,6 +3,8 @@ import type { Statement } from './batcher.ts';
 
 const FOREIGN_KEY = `SELECT conname FROM pg_constraint
       WHERE conrelid = to_regclass('hearsay_actor_alarms_v1') AND conname = 'hearsay_alarm_actor_v1' AND contype = 'f'`;
+const TRIGGER = `SELECT tgname FROM pg_trigger
+      WHERE tgrelid = to_regclass('hearsay_actor_states_v1') AND tgname = 'hearsay_delete_alarms_v1'`;
 /**
  * Serializes hosts that start at the same time; with IF NOT EXISTS alone, all but one would fail. A host that times out
  * tries again, so no server processes pile up behind one that hangs.
@@ -17,7 +19,9 @@ export const INSPECT: Statement<undefined> = {
   text: `
     SELECT to_regclass('hearsay_actor_states_v1')::text AS states, to_regclass('hearsay_actor_alarms_v1')::text AS alarms,
       current_setting('server_encoding') AS encoding,
-      (${FOREIGN_KEY}) AS tied`,
+      (${FOREIGN_KEY}) AS tied, (${TRIGGER}) AS trigger, to_regclass('hearsay_actor_crashes_v1')::text AS crashes,
+      (SELECT 1 FROM pg_class WHERE oid = to_regclass('hearsay_actor_alarms_v1')
+        AND pg_has_role(relowner, 'USAGE') AND has_schema_privilege(current_schema(), 'CREATE')) AS extensible`,
   isRead: true,
   isIdempotent: true,
   values: () => [],
@@ -87,6 +91,48 @@ export const UNTIE_ALARMS: Statement<undefined> = {
   values: () => [],
 };
 
+/**
+ * Adds two things that hosts can work without. What fails here is logged by the server, and tried again by a later start.
+ *
+ * The table holds the crash counts of alarms (see crashColumn()). Hosts of earlier releases do not maintain it, so a row
+ * is valid only while the alarm has the row's `due_at`.
+ *
+ * The trigger deletes an alarm with its actor, for the hosts that do not: those of 0.5.0 and earlier without an `alarm`
+ * handler, and those whose role may not. Unlike a foreign key, it lets a restore drop each table alone.
+ */
+export const EXTEND_ALARMS: Statement<undefined> = {
+  text: `DO $$ BEGIN
+    ${IN_TURN}
+    BEGIN
+      CREATE TABLE IF NOT EXISTS hearsay_actor_crashes_v1 (
+        name text, key_hash bytea, due_at bigint NOT NULL, crashes integer NOT NULL, PRIMARY KEY (key_hash, name));
+    EXCEPTION WHEN read_only_sql_transaction THEN RAISE;
+      WHEN OTHERS THEN RAISE WARNING 'cannot create hearsay_actor_crashes_v1: %', SQLERRM;
+    END;
+    IF EXISTS (${TRIGGER}) THEN RETURN; END IF;
+    BEGIN
+      CREATE OR REPLACE FUNCTION hearsay_delete_alarms_v1() RETURNS trigger
+      LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $body$
+      DECLARE alarms regclass;
+      BEGIN
+        IF NOT EXISTS (SELECT FROM deleted) THEN RETURN NULL; END IF;
+        alarms := to_regclass(format('%I.hearsay_actor_alarms_v1', TG_TABLE_SCHEMA));
+        IF has_table_privilege(alarms, 'DELETE') AND has_table_privilege(alarms, 'SELECT') THEN
+          EXECUTE format(
+            'DELETE FROM %s AS a USING deleted AS d WHERE (a.name, a.key_hash) = (d.name, d.key_hash)', alarms);
+        END IF;
+        RETURN NULL;
+      END $body$;
+      REVOKE ALL ON FUNCTION hearsay_delete_alarms_v1() FROM PUBLIC;
+      CREATE TRIGGER hearsay_delete_alarms_v1 AFTER DELETE ON hearsay_actor_states_v1
+      REFERENCING OLD TABLE AS deleted FOR EACH STATEMENT EXECUTE FUNCTION hearsay_delete_alarms_v1();
+    EXCEPTION WHEN OTHERS THEN RAISE WARNING 'cannot create hearsay_delete_alarms_v1: %', SQLERRM;
+    END;
+    END $$`,
+  isIdempotent: true,
+  values: () => [],
+};
+
 const READ_WRITE = ['SELECT', 'INSERT', 'UPDATE', 'DELETE'];
 /** The privileges that a host needs on each table. */
 export const GRANTS = {
@@ -94,6 +140,7 @@ export const GRANTS = {
   tokens: ['SELECT', 'INSERT', 'UPDATE'],
   states: READ_WRITE,
   alarms: READ_WRITE,
+  crashes: READ_WRITE,
 };
 
 /** Returns the GRANT statement that the role lacks for a table, if any. `name` is a key of GRANTS. */

@@ -1,7 +1,7 @@
 // The SQL of postgresStore(). It uses no named prepared statements and no multi-statement transactions, so it works
 // through a connection pooler.
 import { Buffer } from 'node:buffer';
-import type { StoredAlarm } from '../store.ts';
+import { crashesOf, type StoredAlarm } from '../store.ts';
 import type { Statement } from './batcher.ts';
 
 const tagLock = (n: number): string => `pg_try_advisory_xact_lock_shared($${n}::bigint) IS NOT NULL`;
@@ -17,11 +17,12 @@ const guardValues = (tag: number, lockMs: number): unknown[] => [tag, `${lockMs}
 /**
  * A condition that makes the checks of the alarms' foreign key use an index. A connection caches their plans, so a scan
  * that was chosen for a small table would be repeated for each row of a later burst. It does nothing if the tables have
- * triggers, whose plans it would change too.
+ * a user's triggers, whose plans it would change too.
  */
 const BY_INDEX = `(
         SELECT CASE count(*) WHEN 0 THEN set_config('enable_seqscan', 'off', true) ELSE '' END FROM pg_trigger
         WHERE tgrelid IN ('hearsay_actor_states_v1'::regclass, 'hearsay_actor_alarms_v1'::regclass) AND NOT tgisinternal
+          AND tgname <> 'hearsay_delete_alarms_v1'
       ) IS NOT NULL`;
 /**
  * A condition that fails the statement on a read-only server. After a switchover, the pool may still hold connections
@@ -42,6 +43,8 @@ export interface Change {
   readonly version: number | null;
   readonly state: string | null;
   readonly alarm: StoredAlarm | undefined;
+  /** See deletesActor(). */
+  readonly deletes: boolean;
 }
 
 type Commit = Fence & { readonly changes: readonly Change[] };
@@ -129,9 +132,19 @@ export const LOAD: Statement<string> = {
   values: (name, keys, { tag }) => [name, literalOf(keys.map(hashed)), tag],
 };
 
-export const LOAD_ACTOR: Statement<string> = {
+const ALARM_OF_KEY = `LEFT JOIN ${rowOfKey('at, failures, due_at', 'alarms')} ON true`;
+
+export const LOAD_ACTOR: Statement<string> = { ...LOAD, text: loadText(', alarms.*', ALARM_OF_KEY) };
+
+/** Also returns the alarm's crash count, which is in its row or else implied (see crashColumn()). */
+export const LOAD_ACTOR_AND_CRASHES: Statement<string> = {
   ...LOAD,
-  text: loadText(', alarms.*', `LEFT JOIN ${rowOfKey('at, failures, due_at', 'alarms')} ON true`),
+  text: loadText(
+    `, alarms.*, CASE failures WHEN 0 THEN 0 ELSE coalesce((
+      SELECT crashes FROM hearsay_actor_crashes_v1 AS crashes
+      WHERE name = $1 AND key_hash = sha256(decode(hashed, 'base64')) AND crashes.due_at = alarms.due_at), 1) END AS crashes`,
+    ALARM_OF_KEY,
+  ),
 };
 
 /**
@@ -215,18 +228,25 @@ export const COMMIT: Statement<Commit> = {
   characters: ({ changes }) => changes.reduce((sum, { state }) => sum + (state?.length ?? 0), 0),
 };
 
-const deletingAlarms = (nullColumn: 'state' | 'at'): string => `,
+const deletingAlarms = (condition: string): string => `,
     alarms_deleted AS (
       DELETE FROM hearsay_actor_alarms_v1 AS alarms USING changes
-      WHERE changes.${nullColumn} IS NULL AND (alarms.name, alarms.key_hash) = (changes.name, changes.key_hash))`;
+      WHERE ${condition} AND (alarms.name, alarms.key_hash) = (changes.name, changes.key_hash))`;
 
 /** For a host without alarms. It deletes the alarm of a deleted actor, which the key's next actor would inherit. */
-export const COMMIT_DELETIONS: Statement<Commit> = { ...COMMIT, text: commitText({ steps: deletingAlarms('state') }) };
+export const COMMIT_DELETIONS: Statement<Commit> = {
+  ...COMMIT,
+  text: commitText({ arrays: ', $11::boolean[]', columns: ', deletes', steps: deletingAlarms('changes.deletes') }),
+  values: (name, commits, execution) => [
+    ...COMMIT.values(name, commits, execution),
+    literalOf(flatten(commits.map(({ changes }) => changes.map(({ deletes }) => Number(deletes))))),
+  ],
+};
 
 const WITH_ALARMS = {
   arrays: ', $11::bigint[], $12::integer[], $13::bigint[]',
   columns: ', at, failures, due_at',
-  steps: `${deletingAlarms('at')},
+  steps: `${deletingAlarms('changes.at IS NULL')},
     alarms_written AS (
       INSERT INTO hearsay_actor_alarms_v1 AS alarms
       SELECT name, key_hash, key, shard, at, failures, due_at FROM changes WHERE at IS NOT NULL
@@ -234,20 +254,40 @@ const WITH_ALARMS = {
       WHERE (alarms.at, alarms.failures, alarms.due_at) <> (excluded.at, excluded.failures, excluded.due_at))`,
 };
 
-export const COMMIT_ACTORS: Statement<Commit> = {
+const WITH_CRASHES = {
+  arrays: `${WITH_ALARMS.arrays}, $14::integer[]`,
+  columns: `${WITH_ALARMS.columns}, crashes`,
+  steps: `${WITH_ALARMS.steps},
+    crashes_deleted AS (
+      DELETE FROM hearsay_actor_crashes_v1 AS counts USING changes
+      WHERE changes.crashes IS NULL AND (counts.name, counts.key_hash) = (changes.name, changes.key_hash)),
+    crashes_written AS (
+      INSERT INTO hearsay_actor_crashes_v1 SELECT name, key_hash, due_at, crashes FROM changes WHERE crashes IS NOT NULL
+      ON CONFLICT (key_hash, name) DO UPDATE SET due_at = excluded.due_at, crashes = excluded.crashes)`,
+};
+
+/**
+ * The crash count to store for an alarm, or null for no row. Without a row, the count is 0 before the first failure and 1
+ * after it. So an alarm that succeeds in its first attempt never needs one.
+ */
+function crashColumn(alarm: StoredAlarm | undefined): number | null {
+  const crashes = alarm?.failures ? crashesOf(alarm) : undefined;
+  return crashes === undefined || crashes === 1 ? null : crashes;
+}
+
+/** `isTied` is for tables whose foreign key this host could not remove (see UNTIE_ALARMS). */
+const commitActors = (keepsCrashes: boolean, isTied: boolean): Statement<Commit> => ({
   ...COMMIT,
-  text: commitText(WITH_ALARMS),
+  text: commitText({ ...(keepsCrashes ? WITH_CRASHES : WITH_ALARMS), condition: isTied ? ` AND ${BY_INDEX}` : '' }),
   values(name, commits, execution) {
     const all = flatten(commits.map(({ changes }) => changes));
     const columns = (['at', 'failures', 'dueAt'] as const).map((field) =>
       literalOf(all.map(({ alarm }) => alarm?.[field] ?? null)),
     );
+    if (keepsCrashes) columns.push(literalOf(all.map(({ alarm }) => crashColumn(alarm))));
     return [...COMMIT.values(name, commits, execution), ...columns];
   },
-};
+});
 
-/** For tables whose foreign key this host could not remove (see UNTIE_ALARMS). */
-export const COMMIT_TIED_ACTORS: Statement<Commit> = {
-  ...COMMIT_ACTORS,
-  text: commitText({ ...WITH_ALARMS, condition: ` AND ${BY_INDEX}` }),
-};
+export const COMMIT_ACTORS = { untied: commitActors(false, false), tied: commitActors(false, true) };
+export const COMMIT_ACTORS_AND_CRASHES = { untied: commitActors(true, false), tied: commitActors(true, true) };

@@ -3,11 +3,12 @@ import { errorMessage } from '../../util/error-message.ts';
 import {
   type ActorStore,
   type AlarmStore,
+  deletesActor,
   HAS_QUEUE,
   type PooledStore,
-  type StateChanges,
   TIMEOUT_MS,
   unchanged,
+  withCrashes,
 } from '../store.ts';
 import { Batcher, type Due, dueIn } from './batcher.ts';
 import { hasQueue, type PostgresPool } from './pool.ts';
@@ -35,18 +36,22 @@ export function postgresStore(pool: PostgresPool): ActorStore {
     Number((await batcher.run(sql.READ_TOKEN, name, shard, due))?.['token'] ?? 0);
   const textOf = (json: string): string => (tables.isUtf8 ? json : escaped(json));
   const loader =
-    (statement: typeof sql.LOAD): AlarmStore['loadActor'] =>
+    (withAlarms: boolean): AlarmStore['loadActor'] =>
     async (name, key, timeoutMs) => {
-      const row = await batcher.run(statement, name, key, await begin(timeoutMs, statement === sql.LOAD_ACTOR));
+      const due = await begin(timeoutMs, withAlarms);
+      const loadActor = tables.keepsCrashes ? sql.LOAD_ACTOR_AND_CRASHES : sql.LOAD_ACTOR;
+      const row = await batcher.run(withAlarms ? loadActor : sql.LOAD, name, key, due);
       if (!row) return undefined;
-      const { version, state, at = null, failures, due_at: dueAt } = row;
+      const { version, state, at = null, failures, due_at: dueAt, crashes } = row;
       const stored = { version: Number(version), json: tables.isUtf8 ? String(state) : unescaped(String(state)) };
       if (at === null) return stored;
-      return { ...stored, alarm: { at: Number(at), failures: Number(failures), dueAt: Number(dueAt) } };
+      const alarm = { at: Number(at), failures: Number(failures), dueAt: Number(dueAt) };
+      return { ...stored, alarm: withCrashes(alarm, crashes === undefined ? undefined : Number(crashes)) };
     };
-  const commitOf = (changes: StateChanges, withAlarms: boolean): typeof sql.COMMIT => {
-    if (withAlarms) return tables.isTied ? sql.COMMIT_TIED_ACTORS : sql.COMMIT_ACTORS;
-    return tables.canDeleteAlarms && [...changes.values()].includes(undefined) ? sql.COMMIT_DELETIONS : sql.COMMIT;
+  const commitOf = (changes: readonly sql.Change[], withAlarms: boolean): typeof sql.COMMIT => {
+    const { tied, untied } = tables.keepsCrashes ? sql.COMMIT_ACTORS_AND_CRASHES : sql.COMMIT_ACTORS;
+    if (withAlarms) return tables.isTied ? tied : untied;
+    return tables.canDeleteAlarms && changes.some(({ deletes }) => deletes) ? sql.COMMIT_DELETIONS : sql.COMMIT;
   };
   const committer =
     (withAlarms: boolean): AlarmStore['commitActors'] =>
@@ -59,8 +64,9 @@ export function postgresStore(pool: PostgresPool): ActorStore {
         version: actor?.version ?? null,
         state: actor ? textOf(actor.json) : null,
         alarm: actor?.alarm,
+        deletes: deletesActor(actors, key),
       }));
-      return (await batcher.run(commitOf(actors, withAlarms), name, { shard, token, changes }, due)) !== undefined;
+      return (await batcher.run(commitOf(changes, withAlarms), name, { shard, token, changes }, due)) !== undefined;
     };
   const store: AlarmStore & PooledStore = {
     [HAS_QUEUE]: () => hasQueue(pool),
@@ -85,9 +91,9 @@ export function postgresStore(pool: PostgresPool): ActorStore {
         return token;
       }
     },
-    load: loader(sql.LOAD),
+    load: loader(false),
     commit: committer(false),
-    loadActor: loader(sql.LOAD_ACTOR),
+    loadActor: loader(true),
     commitActors: committer(true),
     async nextAlarms(name, shards, until, limit, timeoutMs) {
       const row = await batcher.run(sql.NEXT_ALARMS, name, { shards, until, limit }, await begin(timeoutMs, true));
