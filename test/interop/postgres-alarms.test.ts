@@ -85,7 +85,10 @@ test('the store keeps a crash count with its alarm, and needs no row for a first
   // As a host of an earlier release does.
   await pool.query('UPDATE hearsay_actor_alarms_v1 SET due_at = 99');
   expect(await count()).toBe(1);
-  await write(undefined);
+  // The next owner deletes the row.
+  const next = patient(postgresStore(pool));
+  await next.loadActor('a', 'k');
+  await next.commitActors('a', 0, token, new Map([['k', { version: 1, json: '[]' }]]));
   expect(await rows()).toBe(0);
 });
 

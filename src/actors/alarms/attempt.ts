@@ -43,9 +43,10 @@ export class AlarmAttempt {
     if (!hasAlarm(stored) || stored.alarm.dueAt > host.wallMs()) return { answer: NO_RESULT, state: stored };
     const { at, failures } = stored.alarm;
     const attempt = failures + 1;
+    const counted = failures === 0 ? 0 : crashesOf(stored.alarm);
     const postponed = (dueAt: number, count: number): Effect => ({
       answer: NO_RESULT,
-      state: moved(stored, count, dueAt, crashesOf(stored.alarm)),
+      state: moved(stored, count, dueAt, counted),
     });
     const refusal = versionRefusal(host.definition, stored);
     if (refusal) {
@@ -58,7 +59,7 @@ export class AlarmAttempt {
     const begun = Math.max(1, failures);
     if (host.definition.store) {
       // Where the store keeps no count, any failure may have been a crash.
-      const crashes = crashesOf(stored.alarm) ?? Math.min(failures, SUSPECT_CRASHES);
+      const crashes = counted ?? Math.min(failures, SUSPECT_CRASHES);
       if (crashes >= SUSPECT_CRASHES && !this.#alarms?.hasTurn(key))
         return { answer: NO_RESULT, state: stored, suspectedOf: crashes };
       await this.#storeAsCrashed(session, stored, crashes);

@@ -94,8 +94,7 @@ export const UNTIE_ALARMS: Statement<undefined> = {
 /**
  * Adds two things that hosts can work without. What fails here is logged by the server, and tried again by a later start.
  *
- * The table holds the crash counts of alarms (see crashColumn()). Hosts of earlier releases do not maintain it, so a row
- * is valid only while the alarm has the row's `due_at`.
+ * The table holds the crash counts of alarms (see CrashCounts).
  *
  * The trigger deletes an alarm with its actor, for the hosts that do not: those of 0.5.0 and earlier without an `alarm`
  * handler, and those whose role may not. Unlike a foreign key, it lets a restore drop each table alone.
@@ -125,7 +124,9 @@ export const EXTEND_ALARMS: Statement<undefined> = {
       END $body$;
       REVOKE ALL ON FUNCTION hearsay_delete_alarms_v1() FROM PUBLIC;
       CREATE TRIGGER hearsay_delete_alarms_v1 AFTER DELETE ON hearsay_actor_states_v1
-      REFERENCING OLD TABLE AS deleted FOR EACH STATEMENT EXECUTE FUNCTION hearsay_delete_alarms_v1();
+      REFERENCING OLD TABLE AS deleted FOR EACH STATEMENT
+      WHEN (current_setting('hearsay.deletes_alarms', true) IS DISTINCT FROM 'on')
+      EXECUTE FUNCTION hearsay_delete_alarms_v1();
     EXCEPTION WHEN OTHERS THEN RAISE WARNING 'cannot create hearsay_delete_alarms_v1: %', SQLERRM;
     END;
     END $$`,

@@ -1,7 +1,7 @@
 // The SQL of postgresStore(). It uses no named prepared statements and no multi-statement transactions, so it works
 // through a connection pooler.
 import { Buffer } from 'node:buffer';
-import { crashesOf, type StoredAlarm } from '../store.ts';
+import type { StoredAlarm } from '../store.ts';
 import type { Statement } from './batcher.ts';
 
 const tagLock = (n: number): string => `pg_try_advisory_xact_lock_shared($${n}::bigint) IS NOT NULL`;
@@ -43,6 +43,8 @@ export interface Change {
   readonly version: number | null;
   readonly state: string | null;
   readonly alarm: StoredAlarm | undefined;
+  /** null for no row (see CrashCounts). */
+  readonly crashes: number | null;
   /** See deletesActor(). */
   readonly deletes: boolean;
 }
@@ -117,7 +119,7 @@ export const ADVANCE_TOKEN: Statement<Fence> = {
 };
 
 /** A subquery for the row of one key. LIMIT keeps the planner from scanning the table, whatever its statistics say. */
-const rowOfKey = (columns: string, table: 'states' | 'alarms'): string => `LATERAL (
+const rowOfKey = (columns: string, table: 'states' | 'alarms' | 'crashes'): string => `LATERAL (
       SELECT ${columns} FROM hearsay_actor_${table}_v1
       WHERE name = $1 AND key_hash = sha256(decode(hashed, 'base64')) LIMIT 1) AS ${table}`;
 
@@ -132,19 +134,16 @@ export const LOAD: Statement<string> = {
   values: (name, keys, { tag }) => [name, literalOf(keys.map(hashed)), tag],
 };
 
-const ALARM_OF_KEY = `LEFT JOIN ${rowOfKey('at, failures, due_at', 'alarms')} ON true`;
-
-export const LOAD_ACTOR: Statement<string> = { ...LOAD, text: loadText(', alarms.*', ALARM_OF_KEY) };
-
-/** Also returns the alarm's crash count, which is in its row or else implied (see crashColumn()). */
-export const LOAD_ACTOR_AND_CRASHES: Statement<string> = {
+export const LOAD_ACTOR: Statement<string> = {
   ...LOAD,
-  text: loadText(
-    `, alarms.*, CASE failures WHEN 0 THEN 0 ELSE coalesce((
-      SELECT crashes FROM hearsay_actor_crashes_v1 AS crashes
-      WHERE name = $1 AND key_hash = sha256(decode(hashed, 'base64')) AND crashes.due_at = alarms.due_at), 1) END AS crashes`,
-    ALARM_OF_KEY,
-  ),
+  text: loadText(', alarms.*', `LEFT JOIN ${rowOfKey('at, failures, due_at', 'alarms')} ON true`),
+};
+
+export const LOAD_CRASHES: Statement<string> = {
+  ...LOAD,
+  text: `
+    SELECT i, crashes.* FROM unnest($2::text[]) WITH ORDINALITY AS given (hashed, i)
+    CROSS JOIN ${rowOfKey('due_at, crashes', 'crashes')} WHERE ${ON_PRIMARY} AND ${tagged(3)}`,
 };
 
 /**
@@ -233,6 +232,9 @@ const deletingAlarms = (condition: string): string => `,
       DELETE FROM hearsay_actor_alarms_v1 AS alarms USING changes
       WHERE ${condition} AND (alarms.name, alarms.key_hash) = (changes.name, changes.key_hash))`;
 
+/** A condition that spares a commit the trigger of EXTEND_ALARMS, because it deletes the alarms itself. */
+const WITHOUT_TRIGGER = ` AND set_config('hearsay.deletes_alarms', 'on', true) IS NOT NULL`;
+
 /** For a host without alarms. It deletes the alarm of a deleted actor, which the key's next actor would inherit. */
 export const COMMIT_DELETIONS: Statement<Commit> = {
   ...COMMIT,
@@ -266,25 +268,19 @@ const WITH_CRASHES = {
       ON CONFLICT (key_hash, name) DO UPDATE SET due_at = excluded.due_at, crashes = excluded.crashes)`,
 };
 
-/**
- * The crash count to store for an alarm, or null for no row. Without a row, the count is 0 before the first failure and 1
- * after it. So an alarm that succeeds in its first attempt never needs one.
- */
-function crashColumn(alarm: StoredAlarm | undefined): number | null {
-  const crashes = alarm?.failures ? crashesOf(alarm) : undefined;
-  return crashes === undefined || crashes === 1 ? null : crashes;
-}
-
 /** `isTied` is for tables whose foreign key this host could not remove (see UNTIE_ALARMS). */
 const commitActors = (keepsCrashes: boolean, isTied: boolean): Statement<Commit> => ({
   ...COMMIT,
-  text: commitText({ ...(keepsCrashes ? WITH_CRASHES : WITH_ALARMS), condition: isTied ? ` AND ${BY_INDEX}` : '' }),
+  text: commitText({
+    ...(keepsCrashes ? WITH_CRASHES : WITH_ALARMS),
+    condition: WITHOUT_TRIGGER + (isTied ? ` AND ${BY_INDEX}` : ''),
+  }),
   values(name, commits, execution) {
     const all = flatten(commits.map(({ changes }) => changes));
     const columns = (['at', 'failures', 'dueAt'] as const).map((field) =>
       literalOf(all.map(({ alarm }) => alarm?.[field] ?? null)),
     );
-    if (keepsCrashes) columns.push(literalOf(all.map(({ alarm }) => crashColumn(alarm))));
+    if (keepsCrashes) columns.push(literalOf(all.map(({ crashes }) => crashes)));
     return [...COMMIT.values(name, commits, execution), ...columns];
   },
 });

@@ -8,9 +8,9 @@ import {
   type PooledStore,
   TIMEOUT_MS,
   unchanged,
-  withCrashes,
 } from '../store.ts';
 import { Batcher, type Due, dueIn } from './batcher.ts';
+import { CrashCounts, crashColumn } from './crash-counts.ts';
 import { hasQueue, type PostgresPool } from './pool.ts';
 import * as sql from './statements.ts';
 import { Tables } from './tables.ts';
@@ -25,6 +25,7 @@ export function postgresStore(pool: PostgresPool): ActorStore {
   if (typeof pool?.query !== 'function') throw invalidArgument('pool: expected a Pool of the package `pg`');
   const batcher = Batcher.of(pool);
   const tables = new Tables(batcher);
+  const crashCounts = new CrashCounts(batcher);
   const counts = new Map<string, number>();
   const begin = async (timeoutMs = TIMEOUT_MS, needsAlarms = false): Promise<Due> => {
     const due = dueIn(timeoutMs);
@@ -39,17 +40,17 @@ export function postgresStore(pool: PostgresPool): ActorStore {
     (withAlarms: boolean): AlarmStore['loadActor'] =>
     async (name, key, timeoutMs) => {
       const due = await begin(timeoutMs, withAlarms);
-      const loadActor = tables.keepsCrashes ? sql.LOAD_ACTOR_AND_CRASHES : sql.LOAD_ACTOR;
-      const row = await batcher.run(withAlarms ? loadActor : sql.LOAD, name, key, due);
+      const row = await batcher.run(withAlarms ? sql.LOAD_ACTOR : sql.LOAD, name, key, due);
       if (!row) return undefined;
-      const { version, state, at = null, failures, due_at: dueAt, crashes } = row;
+      const { version, state, at = null, failures, due_at: dueAt } = row;
       const stored = { version: Number(version), json: tables.isUtf8 ? String(state) : unescaped(String(state)) };
       if (at === null) return stored;
       const alarm = { at: Number(at), failures: Number(failures), dueAt: Number(dueAt) };
-      return { ...stored, alarm: withCrashes(alarm, crashes === undefined ? undefined : Number(crashes)) };
+      const isCounted = tables.keepsCrashes && alarm.failures > 0;
+      return { ...stored, alarm: isCounted ? await crashCounts.load(name, key, alarm, due) : alarm };
     };
-  const commitOf = (changes: readonly sql.Change[], withAlarms: boolean): typeof sql.COMMIT => {
-    const { tied, untied } = tables.keepsCrashes ? sql.COMMIT_ACTORS_AND_CRASHES : sql.COMMIT_ACTORS;
+  const commitOf = (changes: readonly sql.Change[], withAlarms: boolean, withCrashes: boolean): typeof sql.COMMIT => {
+    const { tied, untied } = withCrashes ? sql.COMMIT_ACTORS_AND_CRASHES : sql.COMMIT_ACTORS;
     if (withAlarms) return tables.isTied ? tied : untied;
     return tables.canDeleteAlarms && changes.some(({ deletes }) => deletes) ? sql.COMMIT_DELETIONS : sql.COMMIT;
   };
@@ -64,9 +65,13 @@ export function postgresStore(pool: PostgresPool): ActorStore {
         version: actor?.version ?? null,
         state: actor ? textOf(actor.json) : null,
         alarm: actor?.alarm,
+        crashes: crashColumn(actor?.alarm),
         deletes: deletesActor(actors, key),
       }));
-      return (await batcher.run(commitOf(changes, withAlarms), name, { shard, token, changes }, due)) !== undefined;
+      const withCrashes = withAlarms && tables.keepsCrashes && crashCounts.areChangedBy(name, changes);
+      const row = await batcher.run(commitOf(changes, withAlarms, withCrashes), name, { shard, token, changes }, due);
+      if (row && withCrashes) crashCounts.onCommit(name, changes);
+      return row !== undefined;
     };
   const store: AlarmStore & PooledStore = {
     [HAS_QUEUE]: () => hasQueue(pool),
