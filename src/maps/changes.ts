@@ -7,23 +7,25 @@ import type { MapStore } from './store/map-store.ts';
 import { KEY_SPACE } from './store/record.ts';
 import type { StoreChange } from './store/store-types.ts';
 
-/** Limits of a map's postponed changes. Beyond them the oldest is delivered at once, so that messages wait again. */
-export const POSTPONED_MAX = 16_384;
-export const POSTPONED_BYTES_MAX = 64 * 1024 * 1024;
+/** How far a map may run ahead of its listeners. */
+export const POSTPONED_MAX = 1024;
+export const POSTPONED_BYTES_MAX = 16 * 1024 * 1024;
 
 /**
  * Turns changes of records into the changes that a program sees, and holds them back until the store's operation is
  * complete. A listener can therefore safely write to the map, and all listeners get all changes in the same order.
  */
 export class MapChanges {
+  /** Is told of each change by another member that is not postponed. */
+  onRemote: ((change: MapChange) => void) | undefined;
   readonly #store: MapStore;
   readonly #emit: (change: MapChange) => void;
   readonly #waiting = new Fifo<() => void>();
   #isDelivering = false;
   /** Holds the changes of other members while the listeners are behind (see ListenerPace). */
   #postponed: MergedChanges | undefined;
-  /** The callbacks that wait until #postponed has reached a position. */
-  readonly #followers = new Fifo<{ readonly position: number; readonly run: () => void }>();
+  /** The callbacks that wait until #postponed has passed a serial. */
+  readonly #followers = new Fifo<{ readonly serial: number; readonly run: () => void }>();
 
   constructor(store: MapStore, emit: (change: MapChange) => void) {
     this.#store = store;
@@ -53,6 +55,16 @@ export class MapChanges {
     return this.#waiting.size > 0;
   }
 
+  get isPostponing(): boolean {
+    return this.#postponed !== undefined;
+  }
+
+  /** True when no further message should be applied before releaseNext(). */
+  get isFull(): boolean {
+    const postponed = this.#postponed;
+    return postponed !== undefined && (postponed.size > POSTPONED_MAX || postponed.bytes > POSTPONED_BYTES_MAX);
+  }
+
   /** Holds further changes back for releaseNext(). Those of this node's own writes are still delivered at once. */
   postpone(): void {
     this.#postponed ??= new MergedChanges();
@@ -63,8 +75,8 @@ export class MapChanges {
     const change = this.#postponed?.shift();
     if (change) this.#queue(change);
     else this.#postponed = undefined;
-    const position = this.#postponed?.position ?? Number.POSITIVE_INFINITY;
-    for (let next = this.#followers.first; next && next.position <= position; next = this.#followers.first) {
+    const firstSerial = this.#postponed?.firstSerial ?? Number.POSITIVE_INFINITY;
+    for (let next = this.#followers.first; next && next.serial < firstSerial; next = this.#followers.first) {
       this.#followers.shift();
       this.defer(next.run);
     }
@@ -74,14 +86,15 @@ export class MapChanges {
   /** Calls `run` once the changes that are postponed now have been delivered. */
   afterPostponed(run: () => void): void {
     const postponed = this.#postponed;
-    if (postponed?.size) this.#followers.push({ position: postponed.position + postponed.size, run });
+    if (postponed?.size) this.#followers.push({ serial: postponed.serial, run });
     else run();
   }
 
-  /** Drops the postponed changes, because the listeners of a closed map get none. */
-  close(): void {
-    this.#postponed = undefined;
-    for (let next = this.#followers.shift(); next; next = this.#followers.shift()) next.run();
+  /** Delivers the postponed changes now, because the program may have seen the map with them. */
+  flush(): void {
+    if (!this.#postponed) return;
+    while (this.releaseNext());
+    this.deliver();
   }
 
   /** Delivers the queued changes. When a listener throws, the remaining changes wait for the next call. */
@@ -97,12 +110,14 @@ export class MapChanges {
 
   #add(change: MapChange): void {
     const postponed = this.#postponed;
-    if (!postponed) this.#queue(change);
-    else if (change.isLocal) for (const one of postponed.takeWith(change)) this.#queue(one);
-    else {
+    if (postponed && !change.isLocal) {
       postponed.push(change);
-      while (postponed.size > POSTPONED_MAX || postponed.bytes > POSTPONED_BYTES_MAX) this.releaseNext();
+      while (this.isFull && postponed.skipOne());
+      return;
     }
+    if (postponed) for (const earlier of postponed.takeLike(change)) this.#queue(earlier);
+    else if (!change.isLocal) this.onRemote?.(change);
+    this.#queue(change);
   }
 
   #queue(change: MapChange): void {

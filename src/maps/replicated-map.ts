@@ -427,9 +427,9 @@ export class ReplicatedMap {
 
   /** Stops replication, once the members that keep the map have its last writes. The content can still be read. */
   close(): void {
+    this.changes.flush();
     if (this.#isClosed) return;
     this.#isClosed = true;
-    this.changes.close();
     this.#node.closed();
   }
 

@@ -480,7 +480,7 @@ export class Replicator {
   }
 
   /** The message's kind follows the map's name, unless its note implies it. */
-  #receiveForMap(nowMs: number, from: string, message: Uint8Array, impliedKind?: number): void {
+  #receiveForMap(nowMs: number, from: string, message: Uint8Array, impliedKind?: number, wasDeferred = false): void {
     // Drop the message while our clock may be wrong and is being checked against other members. A later exchange brings
     // its records again. If we applied it now, an incoming record could lose against one of ours that has a wrong
     // timestamp. We would then count the incoming record as seen, and nobody would send it to us again.
@@ -494,18 +494,29 @@ export class Replicator {
     const kind = impliedKind ?? (message[1 + length] as number);
     const body = message.subarray(bodyAt);
     const open = this.#maps.get(recurringText(message, 1, 1 + length));
+    if (open && !wasDeferred && this.#pace.isBehind(open.map.changes)) {
+      this.#defer(open, from, message, impliedKind);
+      return;
+    }
     if (open) {
       // Records need no turn of their own when one is about to report the checksum anyway.
       if (kind !== RECORDS || this.#checksumDueMs(open) > nowMs + CHECKSUM_MS) this.#touch(open);
-      this.#pace.beforeMessage(nowMs, open.map.changes);
       open.replica.receive(nowMs, from, kind, body);
-      this.#pace.afterMessage(open.map.changes);
+      // The map may have been reopened since, and is then not the one whose changes the backlog delivers.
+      if (wasDeferred) this.#touch(open);
+      else this.#pace.deliver(open.map.changes);
       return;
     }
     this.stats.unknownMaps++;
     if (kind === BODY.unknown) return;
     const bytes = messageOf(message.subarray(0, 1 + length), BODY.unknown, NO_BODY);
     this.#push({ to: from, bytes, isReliable: false, isDense: false, id: 0 });
+  }
+
+  #defer({ map }: OpenMap, from: string, message: Uint8Array, impliedKind: number | undefined): void {
+    this.#pace.defer(map.changes, message, (copy) =>
+      this.#receiveForMap(this.#options.now(), from, copy, impliedKind, true),
+    );
   }
 
   /** Reports the result of sending a message that has an id. */
@@ -628,6 +639,8 @@ export class Replicator {
 
   /** Ends everything that is running. Maps can still be read. */
   close(): void {
+    // A listener may use the other maps.
+    for (const { map } of this.#maps.values()) map.changes.flush();
     this.#isClosed = true;
     for (const open of this.#maps.values()) {
       open.map.close();

@@ -19,6 +19,14 @@ export interface EventQueue<T> {
   shift(): T | undefined;
 }
 
+/** @internal A queue that leaves out entries which later ones supersede. */
+export interface SkippingQueue<T> extends EventQueue<T> {
+  /** The number of entries that it has left out. */
+  readonly skipped: number;
+  /** Returns false when no entry is superseded. */
+  skipOne(): boolean;
+}
+
 class PlainQueue<T> extends Fifo<T> implements EventQueue<T> {
   bytes = 0;
   readonly #bytesOf: (item: T) => number;
@@ -50,7 +58,7 @@ export class EventBuffer<T> implements AsyncIterableIterator<T> {
   readonly #capacity: number;
   readonly #capacityBytes: number;
   readonly #bytesOf: (item: T) => number;
-  #items: EventQueue<T>;
+  #items: PlainQueue<T> | SkippingQueue<T>;
   readonly #onClose: () => void;
   #waiting: ((result: IteratorResult<T>) => void)[] = [];
   #closed = false;
@@ -63,9 +71,12 @@ export class EventBuffer<T> implements AsyncIterableIterator<T> {
   /** @internal The consumer's hooks. Without them, the buffer does not grow beyond its capacity during a burst. */
   consumer: Consumer | undefined;
   /** @internal Makes a queue that merges entries. A full buffer uses one until its consumer has caught up. */
-  merging: (() => EventQueue<T>) | undefined;
-  /** Entries lost because the consumer was too slow. */
+  merging: (() => SkippingQueue<T>) | undefined;
+  /** Entries lost or skipped because the consumer was too slow. */
   dropped = 0;
+  /** The part of the queue's `skipped` that `dropped` includes. */
+  #skipped = 0;
+  #hasWarned = false;
 
   /**
    * @internal `bytesOf` returns an entry's size, which counts towards `capacityBytes`. An empty buffer accepts an entry
@@ -94,6 +105,7 @@ export class EventBuffer<T> implements AsyncIterableIterator<T> {
       return;
     }
     this.#items.push(item);
+    this.#countSkipped();
     if (!this.#isOverfull || this.#pace === 'burst') return;
     if (this.#pace === 'behind' || !this.consumer) this.#dropExcess();
     else {
@@ -113,12 +125,24 @@ export class EventBuffer<T> implements AsyncIterableIterator<T> {
     const plain = this.#items;
     if (this.merging && this.#isOverfull && plain instanceof PlainQueue) {
       this.#items = this.merging();
-      while (plain.size > 0) this.#items.push(plain.shift());
+      this.#skipped = 0;
+      while (plain.size > 0) this.#items.push(plain.shift() as T);
     }
     while (this.#isOverfull) {
+      if ('skipOne' in this.#items && this.#items.skipOne()) continue;
       this.#items.shift();
-      if (this.dropped++ === 0) this.consumer?.fellBehind(this.#capacity);
+      this.dropped++;
+      if (this.#hasWarned) continue;
+      this.#hasWarned = true;
+      this.consumer?.fellBehind(this.#capacity);
     }
+    this.#countSkipped();
+  }
+
+  #countSkipped(): void {
+    if (!('skipped' in this.#items)) return;
+    this.dropped += this.#items.skipped - this.#skipped;
+    this.#skipped = this.#items.skipped;
   }
 
   /** Ends the iteration after the buffered entries have been read. */

@@ -28,15 +28,15 @@ function postponed() {
   return { writer, reader, heard, write, release };
 }
 
-it('a busy key keeps its place, and namespaces are kept apart', () => {
+it('a busy key keeps its first changes and its last, all in their order, and namespaces are kept apart', () => {
   const { writer, write, release } = postponed();
+  write(...range(6).map((i) => () => writer.set('a', `${i}`)));
   write(
-    () => writer.set('a', '1'),
     () => writer.own.set('a', 'own'),
     () => writer.set('b', '1'),
-    () => writer.set('a', '2'),
+    () => writer.set('a', '6'),
   );
-  expect(release()).toEqual(['set a 2 -', 'set a own -', 'set b 1 -']);
+  expect(release()).toEqual(['set a 0 -', 'set a 1 0', 'set a 2 1', 'set a own -', 'set b 1 -', 'set a 6 2']);
 });
 
 it.each([
@@ -48,26 +48,22 @@ it.each([
     (map) => map.register('x').delete(),
     ['set x 0 -', 'delete x - 0'],
   ],
-])('a short-lived %s is reported once, however often it returns', (_, add, remove, expected) => {
+])('a short-lived %s is reported a few times, however often it returns', (_, add, remove, expected) => {
   const { writer, write, release } = postponed();
-  for (const i of range(4))
+  for (const i of range(20))
     write(
       () => add(writer, i),
       () => remove(writer),
     );
-  expect(release()).toEqual(expected);
+  const heard = release();
+  expect([heard.slice(0, 2), heard.length <= 6, heard.at(-1).startsWith('delete')]).toEqual([expected, true, true]);
 });
 
 it('the changes of a counter are merged for each writer', () => {
   const { writer, reader, heard, write, release } = postponed();
-  for (const _ of range(3)) write(...[writer, reader].map((map) => () => map.counter('c').add()));
+  for (const _ of range(6)) write(...[writer, reader].map((map) => () => map.counter('c').add()));
   release();
-  expect(heard.map(({ node, previous }) => [node, previous !== undefined])).toEqual([
-    ['n1', false],
-    ['n1', true],
-    ['n1', true],
-    ['n0', false],
-  ]);
+  expect(heard.map(({ node }) => node)).toEqual([...Array(6).fill('n1'), ...Array(4).fill('n0')]);
 });
 
 it.each(range(3))('the changes of two writers add up to the state at any pace, seed %d', LONG, (seed) => {
@@ -98,19 +94,21 @@ it.each(range(3))('the changes of two writers add up to the state at any pace, s
   expect([values, elements]).toEqual([new Map(reader.entries()), new Set(reader.orSet('s').texts())]);
 });
 
-it('beyond their limit, the oldest postponed changes are delivered', LONG, () => {
-  const { writer, heard, write, release } = postponed();
-  write(() => range(POSTPONED_MAX + 10).map((i) => writer.set(`k${i}`, 'v')));
-  expect(heard).toHaveLength(10);
-  expect(release()).toHaveLength(POSTPONED_MAX + 10);
+it('postponed changes that reach their limit skip all overwritten values', LONG, () => {
+  const { writer, reader, write, release } = postponed();
+  for (const value of ['old', 'new']) write(() => range(POSTPONED_MAX).map((i) => writer.set(`k${i}`, value)));
+  expect(reader.changes.isFull).toBe(false);
+  write(() => writer.set('more', 'new'));
+  expect(reader.changes.isFull).toBe(true);
+  expect(release().filter((line) => line.endsWith('new -'))).toHaveLength(POSTPONED_MAX + 1);
 });
 
-it('close() drops postponed changes, and ends the wait for them', () => {
-  const { writer, reader, write, release } = postponed();
+it('close() delivers the postponed changes, and ends the wait for them', () => {
+  const { writer, reader, heard, write } = postponed();
   write(() => writer.set('k', 'v'));
   let isOver = false;
   reader.changes.afterPostponed(() => (isOver = true));
   expect(isOver).toBe(false);
   reader.close();
-  expect([isOver, release()]).toEqual([true, []]);
+  expect([isOver, heard.length]).toEqual([true, 1]);
 });

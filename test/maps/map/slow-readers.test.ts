@@ -99,6 +99,61 @@ describe('a listener that is too slow', () => {
     expect(turnMs).toBeLessThan(200);
   });
 
+  it('does not delay the registry, also without a busy key', LONG, async () => {
+    const { sim, clusters, writer, reader, busy, repeat } = await pair();
+    const registries = clusters.map((cluster) => cluster.registry());
+    reader.on('change', () => busy(25));
+    await repeat(500, 10, (i) => writer.set(`k${i}`, 'v'));
+    void registries[0].register({ name: 'web', port: 80 });
+    expect(await sim.untilAsync(() => registries[1].names.includes('web'), 60_000)).toBeLessThan(500);
+  });
+
+  it('gets each stage of a record, and finds it in the map', LONG, async () => {
+    const { sim, writer, reader, busy, repeat } = await pair();
+    const stages = [];
+    reader.on('change', ({ key }) => {
+      stages.push(text(reader.get(key)));
+      busy(10);
+    });
+    const STAGES = ['new', 'paid', undefined];
+    await repeat(600, 2, (i) => {
+      const key = `job${Math.floor(i / 3)}`;
+      return i % 3 === 2 ? writer.delete(key) : writer.set(key, STAGES[i % 3]);
+    });
+    await sim.runAsync(10_000);
+    expect(stages).toEqual(range(200).flatMap(() => STAGES));
+  });
+
+  it.each([
+    ['close()', ({ reader }) => reader.close()],
+    ['leave()', ({ clusters }) => clusters[1].leave()],
+  ])('has got all that the map held at %s, and in order beside a busy key', LONG, async (_, end) => {
+    const all = await pair();
+    const { sim, writer, reader, busy, repeat } = all;
+    const [items, dangling] = [new Set(), []];
+    reader.on('change', ({ key, value }) => {
+      if (key !== 'head') items.add(key);
+      else if (!items.has(text(value))) dangling.push(text(value));
+      busy(10);
+    });
+    await repeat(1200, 2, (i) => (i % 2 === 0 ? writer.set(`k${i}`, 'v') : writer.set('head', `k${i - 1}`)));
+    await sim.untilAsync(() => reader.size === 601, 60_000);
+    await end(all);
+    expect([items.size, dangling]).toEqual([600, []]);
+  });
+
+  it('gets every value of a key that costs it no time, although another key has blocked it', LONG, async () => {
+    const { sim, writer, reader, busy, repeat } = await pair();
+    const values = [];
+    reader.on('change', ({ key, value }) => (key === 'config' ? busy(700) : values.push(Number(text(value)))));
+    await repeat(600, 2, (i) => {
+      if (i % 200 === 50) writer.set('config', `${i}`);
+      writer.set('seq', `${i}`);
+    });
+    await sim.runAsync(5000);
+    expect(values).toEqual(range(600));
+  });
+
   it("hears of its member's own write before set() returns, and ends with the map's state", LONG, async () => {
     const { sim, writer, reader, busy, repeat } = await pair();
     const seen = mirror();
@@ -200,14 +255,21 @@ describe('a subscribe() loop that takes 20 ms a change', () => {
 
   // Guarantee map-19
   it('loses no key to a busy one', LONG, async () => {
-    const { sim, writer, changes, seen, warnings, repeat } = await withLoop();
+    const { sim, writer, changes, seen, values, warnings, repeat } = await withLoop();
     await repeat(6000, 5, (i) => {
       writer.set('busy', `${i}`);
       if (i % 200 === 0) writer.set(`quiet${i}`, '1');
     });
     await sim.runAsync(25_000);
     expect([seen.values.size, seen.values.get('busy'), seen.breaks]).toEqual([31, '5999', []]);
-    expect([changes.dropped, warnings]).toEqual([0, []]);
+    expect([changes.dropped + values.length, warnings]).toEqual([6030, []]);
+  });
+
+  it("drops older changes before a key's newest value", LONG, async () => {
+    const { sim, writer, seen, repeat } = await withLoop();
+    await repeat(1500, 1, (i) => writer.set(...(i % 100 === 99 ? ['status', `${i}`] : [`k${i}`, '0'])));
+    await sim.runAsync(25_000);
+    expect(seen.values.get('status')).toBe('1499');
   });
 
   it('gets every value while its buffer has room', LONG, async () => {

@@ -51,7 +51,7 @@ export interface SubscribeOptions {
   readonly signal?: AbortSignal | undefined;
   /**
    * Maximum number of changes that are buffered for a slow consumer. Beyond that, it skips overwritten values. If
-   * that is not enough, the oldest changes are dropped with a warning, and counted in `dropped`. A `for await` loop
+   * that is not enough, the oldest changes are dropped with a warning. Both count in `dropped`. A `for await` loop
    * whose body awaits nothing gets every change. Default 1,024.
    */
   readonly capacity?: number | undefined;
