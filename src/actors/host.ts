@@ -30,7 +30,7 @@ interface Host extends ActorHost {
 }
 
 export function hostActors(cluster: ActorsCluster, definition: Definition): Shards {
-  const { name, store, timeoutMs, placement, alarmProblem } = definition;
+  const { name, store, timeoutMs, placement, alarmProblem, alarmConcurrency } = definition;
   let runs = 0;
   let port: HostPort;
   let scheduler: AlarmScheduler | undefined;
@@ -49,7 +49,7 @@ export function hostActors(cluster: ActorsCluster, definition: Definition): Shar
     hooks: {
       attach(given) {
         port = given;
-        if (!alarmProblem) scheduler = new AlarmScheduler(port, clock, storage, host.suspects, definition);
+        if (!alarmProblem) scheduler = new AlarmScheduler(port, clock, storage, host.suspects, alarmConcurrency);
       },
       alarmStats: () => scheduler?.monitor.stats,
       describe: describeRequest,

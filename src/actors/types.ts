@@ -110,8 +110,8 @@ export interface ActorsOptions<State, Methods> extends Pick<ShardsOptions, 'coun
    */
   readonly alarm?: ((this: AlarmContext, state: NoInfer<State>, run: AlarmRun) => unknown) | undefined;
   /**
-   * Maximum number of `alarm` handlers that one host runs at once. Further alarms wait. By default the limit is 128,
-   * and rises to at most 16,384 while that slows down neither the handlers nor the store.
+   * Maximum number of `alarm` handlers that one host runs at once. Further alarms wait. By default the limit is about
+   * 128 while the store is congested or the handlers queue at a shared service, and 16,384 otherwise.
    */
   readonly alarmConcurrency?: number | undefined;
   /** Where state survives a crash. Without it, state lives in memory and moves with its shard. */

@@ -46,7 +46,10 @@ test.each([
 });
 
 test.each([
-  { name: '200 ms', msOf: () => 200, lateMaxMs: 1500 },
+  { name: '200 ms', msOf: () => 200, lateMaxMs: 500 },
+  { name: '200 ms, and later 1 s', msOf: (i) => (i < 300 ? 200 : 1000), lateMaxMs: 500 },
+  { name: '50 ms, and later 1.5 s, 300 a second', msOf: (i) => (i < 900 ? 50 : 1500), overMs: 10_000, lateMaxMs: 500 },
+  { name: 'ever longer, 300 a second', msOf: (i) => 50 + i / 2, overMs: 10_000, lateMaxMs: 500 },
   { name: 'up to 3.5 s', msOf: (_, prng) => prng.below(3500), lateMaxMs: 2000 },
   { name: 'up to 1 s', msOf: (_, prng) => prng.below(1000), lateMaxMs: 2000 },
   { name: '2 s, but the first 50 ms', msOf: (i) => (i === 0 ? 50 : 2000), lateMaxMs: 500 },

@@ -4,7 +4,7 @@ import type { NextAlarm } from '../store.ts';
 import { ALARM } from '../wire.ts';
 import { AlarmMonitor } from './monitor.ts';
 import { type AlarmPort, HORIZON_MS, ShardAlarms } from './shard-alarms.ts';
-import { type StartOptions, StartQueue } from './start-queue.ts';
+import { StartQueue } from './start-queue.ts';
 import type { Suspects } from './suspects.ts';
 
 /**
@@ -36,8 +36,14 @@ export class AlarmScheduler {
   #isPolling = false;
   #cancelTick: (() => void) | undefined;
 
-  constructor(host: HostPort, clock: ShardClock, source: AlarmSource, suspects: Suspects, options: StartOptions) {
-    const starts = new StartQueue(options, {
+  constructor(
+    host: HostPort,
+    clock: ShardClock,
+    source: AlarmSource,
+    suspects: Suspects,
+    concurrency: number | undefined,
+  ) {
+    const starts = new StartQueue(concurrency, {
       now: () => clock.now(),
       soon: host.soon,
       isCongested: source.isCongested,

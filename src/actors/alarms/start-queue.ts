@@ -1,8 +1,7 @@
 import { BoundedMap } from '../../util/bounded-map.ts';
 import { Fifo } from '../../util/fifo.ts';
-import type { Definition } from '../definition.ts';
 import { LOADS_MAX } from '../load-queue.ts';
-import { type Beginning, HANDLERS_MIN, HandlerLimit } from './handler-limit.ts';
+import { HANDLERS_MIN, HandlerLimit } from './handler-limit.ts';
 
 /** Each handler that runs without congesting the store adds this fraction of a place, so a burst starts ever faster. */
 const GROWTH = 1 / 4;
@@ -17,8 +16,6 @@ const GATHER_MS = 20;
 
 /** How an attempt has ended. 'stalled': the handler has timed out, or the store has failed. */
 export type Ending = 'done' | 'threw' | 'stalled';
-
-export type StartOptions = Pick<Definition, 'alarmConcurrency' | 'timeoutMs'>;
 
 interface StartPort {
   now(): number;
@@ -92,16 +89,14 @@ export class StartQueue {
   readonly #port: StartPort;
   readonly #first = new Lane();
   readonly #retries = new Lane();
-  /** The running keys whose handlers have begun. It stays empty with `alarmConcurrency`. */
-  readonly #handling = new Map<string, Beginning>();
   /** The keys whose next attempt belongs in #retries. */
   readonly #failed = new BoundedMap<string, true>(WAITING_MAX);
   #isPlanned = false;
   #cancelGathering: (() => void) | undefined;
 
-  constructor({ alarmConcurrency, timeoutMs }: StartOptions, port: StartPort) {
-    this.#places = alarmConcurrency ?? HANDLERS_MIN;
-    this.#limit = alarmConcurrency === undefined ? new HandlerLimit(timeoutMs) : undefined;
+  constructor(concurrency: number | undefined, port: StartPort) {
+    this.#places = concurrency ?? HANDLERS_MIN;
+    this.#limit = concurrency === undefined ? new HandlerLimit() : undefined;
     this.#port = port;
   }
 
@@ -123,7 +118,7 @@ export class StartQueue {
 
   onHandling(key: string): void {
     if (!this.#limit) return;
-    this.#handling.set(key, this.#limit.begin(this.#port.now(), this.#handling.size + 1));
+    this.#limit.begin(this.#port.now(), key);
     this.#plan();
   }
 
@@ -131,9 +126,7 @@ export class StartQueue {
   release(key: string, ending: Ending): void {
     if (ending === 'stalled' || (ending === 'threw' && !this.#limit)) this.#failed.set(key, true);
     else this.#failed.delete(key);
-    const beginning = this.#handling.get(key);
-    if (beginning && ending !== 'stalled') this.#limit?.end(this.#port.now(), beginning, this.running + this.#waiting);
-    this.#handling.delete(key);
+    this.#limit?.end(this.#port.now(), key, this.running + this.#waiting);
     this.#first.running.delete(key);
     this.#retries.running.delete(key);
     this.#plan();
@@ -146,8 +139,8 @@ export class StartQueue {
   /** The number of alarms that may start now. */
   get #free(): number {
     const { running } = this;
-    if (!this.#limit || this.#handling.size === 0 || this.#port.isCongested()) return this.#places - running;
-    const paced = this.#places + Math.floor((1 + GROWTH) * this.#handling.size);
+    if (!this.#limit || this.#limit.handling === 0) return this.#places - running;
+    const paced = this.#places + (this.#port.isCongested() ? 0 : Math.floor((1 + GROWTH) * this.#limit.handling));
     return Math.min(this.#limit.at(this.#port.now()), paced) - running;
   }
 
@@ -162,7 +155,7 @@ export class StartQueue {
     const free = this.#free;
     if (2 * free >= this.#places) this.#startSoon();
     // No event tells when congestion ends or the limit lapses, so the timer also checks for that.
-    else if (free > 0 || this.#handling.size > 0)
+    else if (free > 0 || this.#limit?.handling)
       this.#cancelGathering ??= this.#port.after(GATHER_MS, () => this.#startSoon());
   }
 
