@@ -182,29 +182,4 @@ describe('on one database', { timeout: 300_000 }, () => {
     expect(await runUntilKilled(next, pool, { keys: 1000, alarm: HANG })).toEqual([2]);
     expect(Math.max(...(await runUntilKilled(next, pool, { keys: 1000, alarm() {} })))).toBeLessThanOrEqual(3);
   });
-
-  test.each(['INTEROP_FIRST_ACTORS', 'INTEROP_ROUTED', 'INTEROP_LATEST'])(
-    "a host of %s without a handler deletes a canary's alarms with their actors",
-    async (variable) => {
-      const pool = await newPool();
-      const [plain, canary] = [await actorsOf(variable), current].map(({ postgresStore }) =>
-        patient(postgresStore(pool)),
-      );
-      const acquire = (store) => store.acquire('a', 0, 1);
-      const all = (keys, actor) => new Map(keys.map((key) => [key, actor]));
-      const state = { version: 1, json: '[]' };
-      await acquire(plain);
-      await canary.commitActors(
-        'a',
-        0,
-        await acquire(canary),
-        all(KEYS, { ...state, alarm: { at: 1, failures: 0, dueAt: 1 } }),
-      );
-      const token = await acquire(plain);
-      await plain.commit('a', 0, token, all(KEYS.slice(50), undefined));
-      await plain.commit('a', 0, token, all(KEYS, state));
-      const alarms = await canary.nextAlarms('a', [0], 9, KEYS.length);
-      expect(alarms.map(({ key }) => key).sort()).toEqual(KEYS.slice(0, 50).sort());
-    },
-  );
 });

@@ -39,7 +39,7 @@ async function withRole(name) {
 test.each([
   ['one after the other', 'owner', false],
   ['in one commit', 'owner', true],
-  ['with a role that has no grant on the alarms', 'limited', false],
+  ['with a role whose grants are older than the table of alarms', 'limited', false],
 ])(
   "actors that a host without a handler deletes and creates again lose a canary's alarms: %s",
   async (_, role, isAtOnce) => {
@@ -75,7 +75,8 @@ test('the store keeps a crash count with its alarm, and needs no row for a first
   const token = await store.acquire('a', 0, 1);
   const write = (alarm) => store.commitActors('a', 0, token, new Map([['k', { version: 1, json: '[]', alarm }]]));
   const count = async () => crashesOf((await store.loadActor('a', 'k')).alarm);
-  const rows = async () => (await pool.query('SELECT FROM hearsay_actor_crashes_v1')).rowCount;
+  const rows = async () =>
+    (await pool.query(`SELECT FROM hearsay_actor_states_v1 WHERE name = 'hearsay.crashes:a'`)).rowCount;
   const seen = [];
   for (const [dueAt, crashes] of [1, 2, 0, 1, 9].entries()) {
     await write(withCrashes({ at: 0, failures: 1, dueAt }, crashes));
@@ -92,16 +93,32 @@ test('the store keeps a crash count with its alarm, and needs no row for a first
   expect(await rows()).toBe(0);
 });
 
-// Guarantee actor-10
-test.each([
-  ['the table of crash counts', 'counted', 'GRANT ALL ON hearsay_actor_crashes_v1 TO counted', 2],
-  ['no grant on that table', 'ungranted', '', 3],
-  ['neither that table nor the right to create it', 'uncounted', 'DROP TABLE IF EXISTS hearsay_actor_crashes_v1', 3],
-])('with %s, handlers see that two crashes have cut them short', async (_, name, setUp, last) => {
-  const { owner, limited } = await withRole(name);
+// Guarantees actor-10, release-2
+test('crashes are counted with the four tables and their grants alone, so backups and replicas need nothing new', async () => {
+  const { owner, limited } = await withRole('counted');
   await patient(postgresStore(owner)).loadActor('a', 'k');
-  await owner.query(`GRANT ALL ON hearsay_actor_alarms_v1 TO ${name}; ${setUp}`);
-  const run = (options) => runUntilKilled({ Cluster, actors, postgresStore }, limited, { keys: 20, ...options });
-  const attempts = [await run({ alarm: HANG, isNew: true }), await run({ alarm: HANG }), await run({ alarm() {} })];
-  expect(attempts).toEqual([[1], [2], [last]]);
+  await owner.query('GRANT ALL ON hearsay_actor_alarms_v1 TO counted');
+  const run = (pool, options) => runUntilKilled({ Cluster, actors, postgresStore }, pool, { keys: 20, ...options });
+  const attempts = [
+    await run(owner, { alarm: HANG, isNew: true }),
+    await run(limited, { alarm: HANG }),
+    await run(limited, { alarm() {} }),
+  ];
+  expect(attempts).toEqual([[1], [2], [2]]);
+  const objects = await owner.query(`
+    SELECT relname AS name FROM pg_class WHERE relnamespace = 'public'::regnamespace AND relkind <> 'i'
+    UNION SELECT proname FROM pg_proc WHERE pronamespace = 'public'::regnamespace
+    UNION SELECT tgname FROM pg_trigger ORDER BY name`);
+  const tables = ['alarms', 'sets', 'states', 'tokens'].map((table) => `hearsay_actor_${table}_v1`);
+  expect(objects.rows.map(({ name }) => name)).toEqual(tables);
+});
+
+test("an operator's script that deletes and inserts the states keeps their alarms", async () => {
+  const pool = database.poolOf(await database.create('rewritten'));
+  const store = patient(postgresStore(pool));
+  const actor = { version: 1, json: '[]', alarm: { at: 1, failures: 0, dueAt: 1 } };
+  await store.commitActors('a', 0, await store.acquire('a', 0, 1), new Map([['k', actor]]));
+  await pool.query(`CREATE TEMPORARY TABLE copy AS TABLE hearsay_actor_states_v1;
+    DELETE FROM hearsay_actor_states_v1; INSERT INTO hearsay_actor_states_v1 TABLE copy`);
+  expect(await store.loadActor('a', 'k')).toEqual(actor);
 });

@@ -1,7 +1,7 @@
 import { BoundedMap } from '../../util/bounded-map.ts';
 import { crashesOf, type StoredAlarm, withCrashes } from '../store.ts';
 import type { Batcher, Due } from './batcher.ts';
-import { type Change, LOAD_CRASHES } from './statements.ts';
+import { type Change, CRASHES, LOAD } from './statements.ts';
 
 /** The count of an alarm that has failed and has no row. So an alarm that succeeds in its first attempt needs none. */
 const IMPLIED = 1;
@@ -9,8 +9,11 @@ const IMPLIED = 1;
 export const CRASH_ROWS_MAX = 262_144;
 
 /**
- * The rows of `hearsay_actor_crashes_v1`. Only the loads and commits of alarms that have failed touch that table. Hosts of
- * earlier releases do not maintain it, so a row is valid only while its alarm has the row's `due_at`.
+ * The crash counts of alarms. Each is a row `{ dueAt, crashes }` in the table of states, under a reserved name. A table
+ * of their own would be missing from users' grants, replicas and earlier backups.
+ *
+ * Only alarms that have failed have a row. Hosts of earlier releases do not maintain it, so it is valid only while its
+ * alarm has that `dueAt`.
  */
 export class CrashCounts {
   readonly #batcher: Batcher;
@@ -23,9 +26,10 @@ export class CrashCounts {
 
   /** Returns a loaded alarm with its count. */
   async load(name: string, key: string, alarm: StoredAlarm, due: Due): Promise<StoredAlarm> {
-    const row = await this.#batcher.run(LOAD_CRASHES, name, key, due);
+    const row = await this.#batcher.run(LOAD, CRASHES.prefix + name, key, due);
     if (row) this.#known.set(idOf(name, key), true);
-    return withCrashes(alarm, row && Number(row['due_at']) === alarm.dueAt ? Number(row['crashes']) : IMPLIED);
+    const count = Number(row?.['version']) === CRASHES.version ? JSON.parse(String(row?.['state'])) : undefined;
+    return withCrashes(alarm, count?.dueAt === alarm.dueAt ? Number(count.crashes) : IMPLIED);
   }
 
   /** True if these changes must write or delete a row. */
@@ -42,10 +46,11 @@ export class CrashCounts {
   }
 }
 
-/** The count to store for an alarm, or null for no row. */
-export function crashColumn(alarm: StoredAlarm | undefined): number | null {
-  const crashes = alarm?.failures ? crashesOf(alarm) : undefined;
-  return crashes === undefined || crashes === IMPLIED ? null : crashes;
+/** The state to store for an alarm's count, or null for no row. */
+export function crashState(alarm: StoredAlarm | undefined): string | null {
+  if (!alarm?.failures) return null;
+  const crashes = crashesOf(alarm) ?? IMPLIED;
+  return crashes === IMPLIED ? null : JSON.stringify({ dueAt: alarm.dueAt, crashes });
 }
 
 function idOf(name: string, key: string): string {

@@ -56,9 +56,6 @@ export const CHECK_TABLES = `DO $$ BEGIN
   IF has_table_privilege(to_regclass('hearsay_actor_alarms_v1'), 'UPDATE') THEN
     LOCK hearsay_actor_alarms_v1 IN ROW EXCLUSIVE MODE;
   END IF;
-  IF has_table_privilege(to_regclass('hearsay_actor_crashes_v1'), 'UPDATE') THEN
-    LOCK hearsay_actor_crashes_v1 IN ROW EXCLUSIVE MODE;
-  END IF;
   END $$`;
 
 /**

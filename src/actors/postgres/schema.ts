@@ -3,8 +3,6 @@ import type { Statement } from './batcher.ts';
 
 const FOREIGN_KEY = `SELECT conname FROM pg_constraint
       WHERE conrelid = to_regclass('hearsay_actor_alarms_v1') AND conname = 'hearsay_alarm_actor_v1' AND contype = 'f'`;
-const TRIGGER = `SELECT tgname FROM pg_trigger
-      WHERE tgrelid = to_regclass('hearsay_actor_states_v1') AND tgname = 'hearsay_delete_alarms_v1'`;
 /**
  * Serializes hosts that start at the same time; with IF NOT EXISTS alone, all but one would fail. A host that times out
  * tries again, so no server processes pile up behind one that hangs.
@@ -19,9 +17,7 @@ export const INSPECT: Statement<undefined> = {
   text: `
     SELECT to_regclass('hearsay_actor_states_v1')::text AS states, to_regclass('hearsay_actor_alarms_v1')::text AS alarms,
       current_setting('server_encoding') AS encoding,
-      (${FOREIGN_KEY}) AS tied, (${TRIGGER}) AS trigger, to_regclass('hearsay_actor_crashes_v1')::text AS crashes,
-      (SELECT 1 FROM pg_class WHERE oid = to_regclass('hearsay_actor_alarms_v1')
-        AND pg_has_role(relowner, 'USAGE') AND has_schema_privilege(current_schema(), 'CREATE')) AS extensible`,
+      (${FOREIGN_KEY}) AS tied`,
   isRead: true,
   isIdempotent: true,
   values: () => [],
@@ -53,14 +49,25 @@ export const CREATE_TABLES: Statement<undefined> = {
  * Creates the table of alarms, which only hosts with alarms need. Neither of its two indexes starts with `name`, on
  * purpose. If both did, both would match every query. The planner could then pick the wrong one for a new `name` that
  * its statistics do not cover yet.
+ *
+ * A role that may delete actors may also delete their alarms, or the next actor of a key would inherit one. Such a role
+ * belongs to a host without a handler, which may be running since before this table.
  */
 export const CREATE_ALARMS: Statement<undefined> = {
-  text: `DO $$ BEGIN
+  text: `DO $$ DECLARE deleter regrole; BEGIN
     ${IN_TURN}
-    CREATE TABLE IF NOT EXISTS hearsay_actor_alarms_v1 (
+    CREATE TABLE hearsay_actor_alarms_v1 (
       name text, key_hash bytea, key text NOT NULL, shard integer NOT NULL,
       at bigint NOT NULL, failures integer NOT NULL, due_at bigint NOT NULL,
       PRIMARY KEY (key_hash, name), UNIQUE (shard, name, due_at, key_hash));
+    FOR deleter IN
+      SELECT grantee FROM pg_class, aclexplode(coalesce(relacl, acldefault('r', relowner)))
+      WHERE oid = 'hearsay_actor_states_v1'::regclass AND privilege_type IN ('SELECT', 'DELETE') AND grantee <> 0
+      GROUP BY grantee HAVING count(DISTINCT privilege_type) = 2
+    LOOP
+      EXECUTE format('GRANT SELECT, DELETE ON hearsay_actor_alarms_v1 TO %s', deleter);
+    END LOOP;
+    EXCEPTION WHEN duplicate_table THEN NULL;
     END $$`,
   isIdempotent: true,
   values: () => [],
@@ -91,49 +98,6 @@ export const UNTIE_ALARMS: Statement<undefined> = {
   values: () => [],
 };
 
-/**
- * Adds two things that hosts can work without. What fails here is logged by the server, and tried again by a later start.
- *
- * The table holds the crash counts of alarms (see CrashCounts).
- *
- * The trigger deletes an alarm with its actor, for the hosts that do not: those of 0.5.0 and earlier without an `alarm`
- * handler, and those whose role may not. Unlike a foreign key, it lets a restore drop each table alone.
- */
-export const EXTEND_ALARMS: Statement<undefined> = {
-  text: `DO $$ BEGIN
-    ${IN_TURN}
-    BEGIN
-      CREATE TABLE IF NOT EXISTS hearsay_actor_crashes_v1 (
-        name text, key_hash bytea, due_at bigint NOT NULL, crashes integer NOT NULL, PRIMARY KEY (key_hash, name));
-    EXCEPTION WHEN read_only_sql_transaction THEN RAISE;
-      WHEN OTHERS THEN RAISE WARNING 'cannot create hearsay_actor_crashes_v1: %', SQLERRM;
-    END;
-    IF EXISTS (${TRIGGER}) THEN RETURN; END IF;
-    BEGIN
-      CREATE OR REPLACE FUNCTION hearsay_delete_alarms_v1() RETURNS trigger
-      LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $body$
-      DECLARE alarms regclass;
-      BEGIN
-        IF NOT EXISTS (SELECT FROM deleted) THEN RETURN NULL; END IF;
-        alarms := to_regclass(format('%I.hearsay_actor_alarms_v1', TG_TABLE_SCHEMA));
-        IF has_table_privilege(alarms, 'DELETE') AND has_table_privilege(alarms, 'SELECT') THEN
-          EXECUTE format(
-            'DELETE FROM %s AS a USING deleted AS d WHERE (a.name, a.key_hash) = (d.name, d.key_hash)', alarms);
-        END IF;
-        RETURN NULL;
-      END $body$;
-      REVOKE ALL ON FUNCTION hearsay_delete_alarms_v1() FROM PUBLIC;
-      CREATE TRIGGER hearsay_delete_alarms_v1 AFTER DELETE ON hearsay_actor_states_v1
-      REFERENCING OLD TABLE AS deleted FOR EACH STATEMENT
-      WHEN (current_setting('hearsay.deletes_alarms', true) IS DISTINCT FROM 'on')
-      EXECUTE FUNCTION hearsay_delete_alarms_v1();
-    EXCEPTION WHEN OTHERS THEN RAISE WARNING 'cannot create hearsay_delete_alarms_v1: %', SQLERRM;
-    END;
-    END $$`,
-  isIdempotent: true,
-  values: () => [],
-};
-
 const READ_WRITE = ['SELECT', 'INSERT', 'UPDATE', 'DELETE'];
 /** The privileges that a host needs on each table. */
 export const GRANTS = {
@@ -141,7 +105,6 @@ export const GRANTS = {
   tokens: ['SELECT', 'INSERT', 'UPDATE'],
   states: READ_WRITE,
   alarms: READ_WRITE,
-  crashes: READ_WRITE,
 };
 
 /** Returns the GRANT statement that the role lacks for a table, if any. `name` is a key of GRANTS. */

@@ -17,12 +17,11 @@ const guardValues = (tag: number, lockMs: number): unknown[] => [tag, `${lockMs}
 /**
  * A condition that makes the checks of the alarms' foreign key use an index. A connection caches their plans, so a scan
  * that was chosen for a small table would be repeated for each row of a later burst. It does nothing if the tables have
- * a user's triggers, whose plans it would change too.
+ * triggers, whose plans it would change too.
  */
 const BY_INDEX = `(
         SELECT CASE count(*) WHEN 0 THEN set_config('enable_seqscan', 'off', true) ELSE '' END FROM pg_trigger
         WHERE tgrelid IN ('hearsay_actor_states_v1'::regclass, 'hearsay_actor_alarms_v1'::regclass) AND NOT tgisinternal
-          AND tgname <> 'hearsay_delete_alarms_v1'
       ) IS NOT NULL`;
 /**
  * A condition that fails the statement on a read-only server. After a switchover, the pool may still hold connections
@@ -43,8 +42,8 @@ export interface Change {
   readonly version: number | null;
   readonly state: string | null;
   readonly alarm: StoredAlarm | undefined;
-  /** null for no row (see CrashCounts). */
-  readonly crashes: number | null;
+  /** The state of its row of crashes; null for none (see CrashCounts). */
+  readonly crashes: string | null;
   /** See deletesActor(). */
   readonly deletes: boolean;
 }
@@ -119,7 +118,7 @@ export const ADVANCE_TOKEN: Statement<Fence> = {
 };
 
 /** A subquery for the row of one key. LIMIT keeps the planner from scanning the table, whatever its statistics say. */
-const rowOfKey = (columns: string, table: 'states' | 'alarms' | 'crashes'): string => `LATERAL (
+const rowOfKey = (columns: string, table: 'states' | 'alarms'): string => `LATERAL (
       SELECT ${columns} FROM hearsay_actor_${table}_v1
       WHERE name = $1 AND key_hash = sha256(decode(hashed, 'base64')) LIMIT 1) AS ${table}`;
 
@@ -137,13 +136,6 @@ export const LOAD: Statement<string> = {
 export const LOAD_ACTOR: Statement<string> = {
   ...LOAD,
   text: loadText(', alarms.*', `LEFT JOIN ${rowOfKey('at, failures, due_at', 'alarms')} ON true`),
-};
-
-export const LOAD_CRASHES: Statement<string> = {
-  ...LOAD,
-  text: `
-    SELECT i, crashes.* FROM unnest($2::text[]) WITH ORDINALITY AS given (hashed, i)
-    CROSS JOIN ${rowOfKey('due_at, crashes', 'crashes')} WHERE ${ON_PRIMARY} AND ${tagged(3)}`,
 };
 
 /**
@@ -232,9 +224,6 @@ const deletingAlarms = (condition: string): string => `,
       DELETE FROM hearsay_actor_alarms_v1 AS alarms USING changes
       WHERE ${condition} AND (alarms.name, alarms.key_hash) = (changes.name, changes.key_hash))`;
 
-/** A condition that spares a commit the trigger of EXTEND_ALARMS, because it deletes the alarms itself. */
-const WITHOUT_TRIGGER = ` AND set_config('hearsay.deletes_alarms', 'on', true) IS NOT NULL`;
-
 /** For a host without alarms. It deletes the alarm of a deleted actor, which the key's next actor would inherit. */
 export const COMMIT_DELETIONS: Statement<Commit> = {
   ...COMMIT,
@@ -256,16 +245,20 @@ const WITH_ALARMS = {
       WHERE (alarms.at, alarms.failures, alarms.due_at) <> (excluded.at, excluded.failures, excluded.due_at))`,
 };
 
+/** The crash counts of a set's alarms are the states of the set with this prefix, in this version. */
+export const CRASHES = { prefix: 'hearsay.crashes:', version: 1 };
+
 const WITH_CRASHES = {
-  arrays: `${WITH_ALARMS.arrays}, $14::integer[]`,
+  arrays: `${WITH_ALARMS.arrays}, $14::text[]`,
   columns: `${WITH_ALARMS.columns}, crashes`,
   steps: `${WITH_ALARMS.steps},
     crashes_deleted AS (
-      DELETE FROM hearsay_actor_crashes_v1 AS counts USING changes
-      WHERE changes.crashes IS NULL AND (counts.name, counts.key_hash) = (changes.name, changes.key_hash)),
+      DELETE FROM hearsay_actor_states_v1 AS counts USING changes
+      WHERE changes.crashes IS NULL AND (counts.name, counts.key_hash) = ('${CRASHES.prefix}' || changes.name, changes.key_hash)),
     crashes_written AS (
-      INSERT INTO hearsay_actor_crashes_v1 SELECT name, key_hash, due_at, crashes FROM changes WHERE crashes IS NOT NULL
-      ON CONFLICT (key_hash, name) DO UPDATE SET due_at = excluded.due_at, crashes = excluded.crashes)`,
+      INSERT INTO hearsay_actor_states_v1
+      SELECT '${CRASHES.prefix}' || name, key_hash, key, ${CRASHES.version}, crashes FROM changes WHERE crashes IS NOT NULL
+      ON CONFLICT (name, key_hash) DO UPDATE SET version = excluded.version, state = excluded.state)`,
 };
 
 /** `isTied` is for tables whose foreign key this host could not remove (see UNTIE_ALARMS). */
@@ -273,15 +266,15 @@ const commitActors = (keepsCrashes: boolean, isTied: boolean): Statement<Commit>
   ...COMMIT,
   text: commitText({
     ...(keepsCrashes ? WITH_CRASHES : WITH_ALARMS),
-    condition: WITHOUT_TRIGGER + (isTied ? ` AND ${BY_INDEX}` : ''),
+    condition: isTied ? ` AND ${BY_INDEX}` : '',
   }),
   values(name, commits, execution) {
     const all = flatten(commits.map(({ changes }) => changes));
     const columns = (['at', 'failures', 'dueAt'] as const).map((field) =>
       literalOf(all.map(({ alarm }) => alarm?.[field] ?? null)),
     );
-    if (keepsCrashes) columns.push(literalOf(all.map(({ crashes }) => crashes)));
-    return [...COMMIT.values(name, commits, execution), ...columns];
+    const counts = keepsCrashes ? [all.map(({ crashes }) => crashes)] : [];
+    return [...COMMIT.values(name, commits, execution), ...columns, ...counts];
   },
 });
 

@@ -10,7 +10,7 @@ import {
   unchanged,
 } from '../store.ts';
 import { Batcher, type Due, dueIn } from './batcher.ts';
-import { CrashCounts, crashColumn } from './crash-counts.ts';
+import { CrashCounts, crashState } from './crash-counts.ts';
 import { hasQueue, type PostgresPool } from './pool.ts';
 import * as sql from './statements.ts';
 import { Tables } from './tables.ts';
@@ -46,8 +46,7 @@ export function postgresStore(pool: PostgresPool): ActorStore {
       const stored = { version: Number(version), json: tables.isUtf8 ? String(state) : unescaped(String(state)) };
       if (at === null) return stored;
       const alarm = { at: Number(at), failures: Number(failures), dueAt: Number(dueAt) };
-      const isCounted = tables.keepsCrashes && alarm.failures > 0;
-      return { ...stored, alarm: isCounted ? await crashCounts.load(name, key, alarm, due) : alarm };
+      return { ...stored, alarm: alarm.failures > 0 ? await crashCounts.load(name, key, alarm, due) : alarm };
     };
   const commitOf = (changes: readonly sql.Change[], withAlarms: boolean, withCrashes: boolean): typeof sql.COMMIT => {
     const { tied, untied } = withCrashes ? sql.COMMIT_ACTORS_AND_CRASHES : sql.COMMIT_ACTORS;
@@ -65,10 +64,10 @@ export function postgresStore(pool: PostgresPool): ActorStore {
         version: actor?.version ?? null,
         state: actor ? textOf(actor.json) : null,
         alarm: actor?.alarm,
-        crashes: crashColumn(actor?.alarm),
+        crashes: crashState(actor?.alarm),
         deletes: deletesActor(actors, key),
       }));
-      const withCrashes = withAlarms && tables.keepsCrashes && crashCounts.areChangedBy(name, changes);
+      const withCrashes = withAlarms && crashCounts.areChangedBy(name, changes);
       const row = await batcher.run(commitOf(changes, withAlarms, withCrashes), name, { shard, token, changes }, due);
       if (row && withCrashes) crashCounts.onCommit(name, changes);
       return row !== undefined;

@@ -1,14 +1,6 @@
 import { errorMessage } from '../../util/error-message.ts';
 import type { Batcher, Due, Row, Statement } from './batcher.ts';
-import {
-  CREATE_ALARMS,
-  CREATE_TABLES,
-  EXTEND_ALARMS,
-  type GRANTS,
-  INSPECT,
-  MISSING_GRANT,
-  UNTIE_ALARMS,
-} from './schema.ts';
+import { CREATE_ALARMS, CREATE_TABLES, type GRANTS, INSPECT, MISSING_GRANT, UNTIE_ALARMS } from './schema.ts';
 
 type Table = keyof typeof GRANTS;
 
@@ -25,15 +17,9 @@ export class Tables {
   readonly #batcher: Batcher;
   readonly #granted = new Set<Table>();
   #hasTriedUntying = false;
-  #hasTriedExtending = false;
 
   constructor(batcher: Batcher) {
     this.#batcher = batcher;
-  }
-
-  /** False if the table of crash counts is missing, or this role may not use it. */
-  get keepsCrashes(): boolean {
-    return this.#granted.has('crashes');
   }
 
   isPrepared(needsAlarms: boolean): boolean {
@@ -52,35 +38,23 @@ export class Tables {
     if (!found?.['states']) await run(CREATE_TABLES);
     this.isUtf8 = found?.['encoding'] === 'UTF8';
     this.isTied = Boolean(found?.['tied']);
-    if (needsAlarms && !found?.['alarms']) {
+    if (!needsAlarms) return;
+    if (!found?.['alarms'])
       await run(CREATE_ALARMS).catch((cause) => {
         throw new Error(`cannot create the table hearsay_actor_alarms_v1: ${errorMessage(cause)}`, { cause });
       });
-      found = await run(INSPECT);
-    }
-    if (found?.['extensible'] && !(found['crashes'] && found['trigger']) && !this.#hasTriedExtending) {
-      await run(EXTEND_ALARMS);
-      this.#hasTriedExtending = true;
-      found = await run(INSPECT);
-    }
-    if (!needsAlarms) return;
-    if (found?.['crashes']) await this.#missingGrants(due, ['crashes']);
     await this.checkGrants(due, 'alarms');
     this.canDeleteAlarms = true;
   }
 
   async checkGrants(due: Due, ...tables: Table[]): Promise<void> {
-    const missing = await this.#missingGrants(due, tables);
-    if (missing.length > 0) throw new Error(`the database role lacks privileges: ${missing.join('; ')}`);
-  }
-
-  async #missingGrants(due: Due, tables: Table[]): Promise<unknown[]> {
     const missingOf = async (table: Table): Promise<unknown> => {
       const missing = (await this.#batcher.run(MISSING_GRANT, table, undefined, due))?.['missing'];
       if (!missing) this.#granted.add(table);
       return missing;
     };
     const unchecked = tables.filter((table) => !this.#granted.has(table));
-    return (await Promise.all(unchecked.map(missingOf))).filter(Boolean);
+    const missing = (await Promise.all(unchecked.map(missingOf))).filter(Boolean);
+    if (missing.length > 0) throw new Error(`the database role lacks privileges: ${missing.join('; ')}`);
   }
 }
