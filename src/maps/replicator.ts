@@ -309,6 +309,7 @@ export class Replicator {
         clock: this.#clock,
         peers: this.#peers,
         announced,
+        isStandby: (member) => this.#directory?.isStandby(member, name) === true,
         slowdownMax,
         admit,
         pushWindow: this.#pushWindow,

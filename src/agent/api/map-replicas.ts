@@ -18,42 +18,34 @@ const OWN_MAPS = [KV_MAP, 'hearsay.services', 'hearsay.shards'];
 const SYNC_MS = 2000;
 
 /** Returns this member's replica of a map. A new one gets the options of a member that holds the map, if any does. */
-async function openReplica(cluster: Cluster, name: string, mayCreate: boolean): Promise<ClusterMap> {
+export async function replicate(cluster: Cluster, name: string, mayCreate: boolean): Promise<ClusterMap> {
   const isOpen = (): boolean => cluster.mapNames().includes(name);
   if (name === 'hearsay.services') cluster.registry();
   const options = isOpen() ? undefined : await optionsOfNew(cluster, name, mayCreate);
   // Other requests may have opened maps during the wait.
   checkRoom(cluster, name);
-  if (isOpen() || !options) return cluster.map(name);
-  return OWN_MAPS.includes(name) ? cluster.map(name, options) : cluster.standbyMaps().open(name, options);
-}
-
-/** Like openReplica(), and waits for the map's contents. */
-export async function replicate(cluster: Cluster, name: string, mayCreate: boolean): Promise<ClusterMap> {
-  const map = await openReplica(cluster, name, mayCreate);
+  if (options && !isOpen() && !OWN_MAPS.includes(name)) cluster.standbyMaps().open(name, options);
+  const map = cluster.map(name, isOpen() ? undefined : options);
   await map.synced({ signal: AbortSignal.timeout(SYNC_MS) }).catch(() => undefined);
-  return map;
+  // The replica may have been reopened with other options.
+  return cluster.map(name);
 }
 
 /**
- * Returns a function that resolves when the agent's replica has a write that a holder has made, so that the write
- * outlives the program. Only the first write of a map normally has to wait.
+ * Returns a function that resolves when the agent's replica and the other holders have a write that one of them has
+ * made, so that the write outlives the program.
  */
 export function keeperOf(cluster: Cluster): (write: MapRequest & { key: string }, value?: Uint8Array) => Promise<void> {
   const copies = new WeakMap<ClusterMap, WriteCopies>();
   return async ({ map: name, key }, value) => {
-    const standbys = cluster.standbyMaps();
-    if (standbys.has(name) && standbys.programOf(name) !== undefined) {
-      const kept = cluster.map(name).get(key);
-      if (kept && value ? bytesEqual(kept, value) : kept === value) return;
-      await Promise.race([standbys.follow(name), sleep(SYNC_MS, undefined, { ref: false })]);
-    }
-    const map = await openReplica(cluster, name, false);
-    const partners = (): readonly string[] => {
-      const program = standbys.programOf(name);
-      return program === undefined ? map.peers : [program];
-    };
-    if (!copies.has(map)) copies.set(map, new WriteCopies(cluster, map, partners));
+    const standby = cluster.standbyMaps().get(name);
+    if (!standby) return void (await replicate(cluster, name, false));
+    const kept = cluster.map(name).get(key);
+    // The program has made the write, and the replica may need its limits to take the value.
+    if (value && !(kept && bytesEqual(kept, value)))
+      await Promise.race([standby.follow(), sleep(SYNC_MS, undefined, { ref: false })]);
+    const map = cluster.map(name);
+    if (!copies.has(map)) copies.set(map, new WriteCopies(cluster, map));
     await copies.get(map)?.make();
   };
 }

@@ -25,7 +25,6 @@ const SPREAD_MS = 400;
 export class WriteCopies {
   readonly #cluster: Cluster;
   readonly #map: ClusterMap;
-  readonly #peers: () => readonly string[];
   /**
    * Members that have not received a copy within COPY_MS. Later writes skip such a member until the overdue exchange
    * with it has ended.
@@ -38,9 +37,7 @@ export class WriteCopies {
   #last: Promise<boolean> = Promise.resolve(true);
   #queued: Promise<boolean> | undefined;
 
-  /** `peers` names the members to compare the map with. */
-  constructor(cluster: Cluster, map: ClusterMap, peers = (): readonly string[] => map.peers) {
-    this.#peers = peers;
+  constructor(cluster: Cluster, map: ClusterMap) {
     this.#cluster = cluster;
     this.#map = map;
   }
@@ -54,7 +51,7 @@ export class WriteCopies {
       this.#queued = this.#last.then(() => this.#copy());
       this.#last = this.#queued;
     }
-    const [isCopied] = await Promise.all([this.#last, this.#peers().length > ALL_MAX && sleep(SPREAD_MS)]);
+    const [isCopied] = await Promise.all([this.#last, this.#map.peers.length > ALL_MAX && sleep(SPREAD_MS)]);
     return isCopied;
   }
 
@@ -66,7 +63,7 @@ export class WriteCopies {
       const results = await Promise.all(this.#choose().map((peer) => this.#copyTo(peer)));
       if (results.includes(true)) return true;
     }
-    return this.#peers().length === 0;
+    return this.#map.peers.length === 0;
   }
 
   /**
@@ -74,7 +71,7 @@ export class WriteCopies {
    * possible.
    */
   #choose(): string[] {
-    const peers = this.#peers();
+    const { peers } = this.#map;
     const answering = peers.filter((name) => !this.#late.has(name));
     // If all members are in #late, try them anyway. One may have recovered although its old exchange has not ended yet.
     const left = answering.length > 0 ? answering : [...peers];

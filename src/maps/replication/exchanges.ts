@@ -8,7 +8,7 @@ import {
   type Strategy,
   WINDOW_MAX,
 } from '../reconcile/port.ts';
-import { STRATEGIES } from '../reconcile/strategies.ts';
+import { CHECKSUM_FIRST, STRATEGIES } from '../reconcile/strategies.ts';
 import type { MapStore } from '../store/map-store.ts';
 import { DOWNLOAD_RECORDS, Download } from './download.ts';
 import { packMessage, unpackMessage } from './packing.ts';
@@ -123,6 +123,8 @@ export interface ExchangeOptions {
   /** Called for each record that an exchange sends. */
   readonly sending?: (slot: number, bytes: number) => void;
   readonly finished: (report: ExchangeReport, nowMs: number) => void;
+  /** True when a comparison of versions has to do, because one side cannot have the map's secret. */
+  readonly isKeyless?: (peer: string) => boolean;
   /** True when the peer supports compressed messages (see packMessage()). */
   readonly doesUnpack: (peer: string) => boolean;
   /** Chooses the member that races with a download from `source`, and how to open that exchange (see SourceRace). */
@@ -503,6 +505,7 @@ export class Exchanges {
     if (problem === undefined && exchange.applied >= DOWNLOAD_RECORDS) this.#download.completedMs = nowMs;
     this.#download.noteEnd(exchange);
     this.#resume(nowMs);
+    const isBestPossible = exchange.opening.strategy === CHECKSUM_FIRST && this.#options.isKeyless?.(exchange.peer);
     const report: ExchangeReport = {
       peer: exchange.peer,
       strategy: exchange.opening.strategy.name,
@@ -512,7 +515,7 @@ export class Exchanges {
       stats: { ...exchange.conversation.stats },
       roundTrips: exchange.turns,
       durationMs: nowMs - exchange.beganMs,
-      needsFull: exchange.conversation.needsFull,
+      needsFull: exchange.conversation.needsFull && !isBestPossible,
     };
     exchange.opening.report?.(report, exchange.isPeerLeaving);
     this.#options.finished(report, nowMs);

@@ -30,9 +30,9 @@ const NOT_OPEN = new Uint8Array(0);
 
 /** What a node knows about the members that have a map. */
 export interface Holders {
-  /** The members that have announced it: programs first, then those of our zone, then by how long they have had it. */
+  /** The members that have announced it: those of our zone first, and then by how long they have had it. */
   readonly announced: readonly string[];
-  /** The first of these, whose replicas are not standby replicas. */
+  /** Those of them whose replicas are not standby replicas. */
   readonly programs: readonly { readonly name: string; readonly openedMs: number }[];
   /** The members of older releases, which may have any map. */
   readonly older: readonly Peer[];
@@ -53,6 +53,8 @@ export class MapDirectory {
   /** True once this replica has caught up with the others. Until then, a missing record proves nothing. */
   isFetched = false;
   readonly #store: MapStore;
+  /** When each standby replica was first opened. It keeps its age when it is reopened, as it keeps its records. */
+  readonly #standbyMs = new Map<string, number>();
 
   /** `first` is the map that this member is about to open, if any. */
   constructor(store: MapStore, first: string | undefined) {
@@ -64,7 +66,8 @@ export class MapDirectory {
     const key = keyOf(this.#store.node, map);
     if (map === SERVICES_MAP && !this.#store.get(key)) return;
     const out = new MessageWriter(16);
-    out.varint(this.#store.wallMs);
+    if (isStandby && !this.#standbyMs.has(map)) this.#standbyMs.set(map, this.#store.wallMs);
+    out.varint(this.#standbyMs.get(map) ?? this.#store.wallMs);
     out.byte((isLocal ? FLAG_LOCAL : 0) | (isStandby ? FLAG_STANDBY : 0));
     this.#store.overwrite(key, out.toBytes());
   }
@@ -81,18 +84,18 @@ export class MapDirectory {
     const holders = peers
       .map((peer) => ({ peer, far: Number(peer.zone !== undefined), ms: this.openedMs(peer, map) ?? Number.NaN }))
       .filter(({ ms }) => Number.isFinite(ms))
-      .map((holder) => ({ ...holder, name: holder.peer.name, standby: Number(this.#isStandby(holder.peer, map)) }))
-      .sort((a, b) => a.standby - b.standby || a.far - b.far || a.ms - b.ms || (a.name < b.name ? -1 : 1));
+      .sort((a, b) => a.far - b.far || a.ms - b.ms || (a.peer.name < b.peer.name ? -1 : 1))
+      .map(({ peer, ms }) => ({ name: peer.name, openedMs: ms }));
     return {
       announced: holders.map(({ name }) => name),
-      programs: holders.filter(({ standby }) => !standby).map(({ name, ms }) => ({ name, openedMs: ms })),
+      programs: holders.filter(({ name }) => !this.isStandby(name, map)),
       older,
       isFetched: this.isFetched || older.length === peers.length,
     };
   }
 
-  #isStandby(peer: Peer, map: string): boolean {
-    const input = new MessageReader(this.#store.get(keyOf(peer.name, map))?.payload ?? NOT_OPEN);
+  isStandby(member: string, map: string): boolean {
+    const input = new MessageReader(this.#store.get(keyOf(member, map))?.payload ?? NOT_OPEN);
     input.varint();
     return (input.u8() & FLAG_STANDBY) !== 0;
   }

@@ -60,6 +60,8 @@ export interface ReplicaNode {
   readonly peers: ReadonlyMap<string, Peer>;
   /** What the members have announced about this map. */
   readonly announced: Announced;
+  /** True when this member's replica is an agent's. The member may be this node. */
+  isStandby(member: string): boolean;
   /** By how much a map that does not change may stretch its intervals (see ExchangeSchedule). */
   slowdownMax(): number;
   /** Runs an exchange that nobody waits for, now or when it is its turn (see PeerGate). */
@@ -120,6 +122,8 @@ export class Replica {
   #uncompared: number | undefined;
   readonly #schedule: ExchangeSchedule;
   readonly #slowdownMax: () => number;
+  /** True when one side of an exchange with this member is an agent's replica, which never has the map's secret. */
+  readonly #isKeyless: (peer: string) => boolean;
   readonly #admit: ReplicaNode['admit'];
   readonly #pushWindow: PushWindow;
   #collectedMs: number;
@@ -149,7 +153,7 @@ export class Replica {
   constructor(
     nowMs: number,
     store: MapStore,
-    { clock, peers, announced, slowdownMax, admit, pushWindow, budget }: ReplicaNode,
+    { clock, peers, announced, isStandby, slowdownMax, admit, pushWindow, budget }: ReplicaNode,
     options: ReplicaOptions,
     prng: Prng,
     send: Send,
@@ -161,6 +165,7 @@ export class Replica {
     this.#prng = prng;
     this.#send = send;
     this.#slowdownMax = slowdownMax;
+    this.#isKeyless = (peer) => isStandby(peer) || isStandby(store.node);
     this.#admit = admit;
     this.#pushWindow = pushWindow;
     this.spreader = new Spreader(nowMs, store, this.#replicaPeers, options, prng, {
@@ -175,6 +180,7 @@ export class Replica {
       packetBytes: options.packetBytes,
       random: () => prng.unit(),
       rivalOf: (source, race) => this.#rivalOf(source, race),
+      isKeyless: this.#isKeyless,
       doesUnpack: (peer) => peers.get(peer)?.unpacks === true,
       send: (to, body, isReliable, ticket, isDense) => {
         const sent: Sent = (atMs, isWritten) => this.#exchanges.sent(atMs, ticket, isWritten);
@@ -478,7 +484,7 @@ export class Replica {
   }
 
   #begin(nowMs: number, peer: string, opening: Omit<Opening, 'strategy' | 'salt'>): void {
-    const { strategy } = this.#options;
+    const strategy = this.#isKeyless(peer) ? CHECKSUM_FIRST : this.#options.strategy;
     const chosen = this.#schedule.takeFull() && strategy !== CHECKSUM_FIRST ? RANGE : strategy;
     this.stats.exchanges++;
     this.stats.writesWanted = this.store.stats.written - this.#writtenBefore;

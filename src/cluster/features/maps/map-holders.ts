@@ -102,7 +102,9 @@ export class MapHolders {
       };
       this.#pending.set(pending.id, pending);
       if (isWrite(request)) this.#writesTo(request.map).add(pending);
-      else pending.isBehindWrite = this.#writes.get(request.map)?.follow(pending) === true;
+      // A write may be waiting for the options (see Standby).
+      else if (request.do !== 'options')
+        pending.isBehindWrite = this.#writes.get(request.map)?.follow(pending) === true;
       this.#advance(pending);
     });
   }
@@ -214,7 +216,10 @@ export class MapHolders {
   #serveAll(from: string, messages: readonly Uint8Array[]): boolean {
     const all = messages.flatMap((message) => askedIn(message) ?? []);
     if (all.length < messages.length) return false;
-    for (const asked of all) void this.#answer(asked).then((answer) => this.#send(from, answer));
+    // Our own answer takes no further turn, in which the deadline could pass and the write be repeated elsewhere.
+    const reply = (answer: Uint8Array): unknown =>
+      from === this.#driver.node ? this.#receive(from, answer) : this.#driver.sendRemote(from, answer);
+    for (const asked of all) void this.#answer(asked).then(reply);
     return true;
   }
 

@@ -17,7 +17,8 @@ const TOKEN_BYTES = 8;
 export type MapRequest =
   | Extract<LeafRequest, { readonly map: string }>
   | { readonly do: 'keys'; readonly map: string; readonly prefix: string }
-  | { readonly do: 'options'; readonly map: string };
+  /** `isStandby`: the sender has a replica already, so it gets the other options of a map with a secret too. */
+  | { readonly do: 'options'; readonly map: string; readonly isStandby?: boolean };
 
 /** A map with the options that it was opened with. */
 export interface HeldMap {
@@ -65,7 +66,7 @@ export function answerFrom({ map, options }: HeldMap, request: MapRequest, value
       return keys;
     }
     case 'options':
-      if (options.secret?.length)
+      if (options.secret?.length && request.isStandby !== true)
         throw invalidArgument(`map: ${JSON.stringify(map.name)} has a secret, so only its programs can hold a replica`);
       return encodeMixed({ ...options, secret: undefined, distance: undefined });
   }

@@ -44,6 +44,7 @@ export class ClusterMaps {
     this.standbys = new StandbyMaps({
       driver,
       clock,
+      warn,
       open: (name, options) => this.#open(name, options, true),
       ask: (request) => this.#holders.ask(request, new Uint8Array(0)),
     });
@@ -83,13 +84,13 @@ export class ClusterMaps {
    * has. Rejects with ERR_MAP_UNAVAILABLE when there is none.
    */
   async request(request: MapRequest, value: Uint8Array): Promise<Uint8Array> {
-    const { standbys } = this;
-    const lacksProgram = standbys.has(request.map) && standbys.programOf(request.map) === undefined;
+    const standby = this.standbys.get(request.map);
+    const lacksProgram = standby !== undefined && !standby.program;
     try {
       return await this.#request(request, value);
     } catch (error) {
-      // The limits of a standby replica are those of the last program. The next may have just opened the map.
-      if (!lacksProgram || Object(error).code !== 'ERR_MAP_LIMIT' || !(await standbys.awaitProgram(request.map)))
+      // The limits of a standby replica are those of past programs. The next may have just opened the map.
+      if (!lacksProgram || Object(error).code !== 'ERR_MAP_LIMIT' || !(await this.standbys.awaitProgram(standby)))
         throw error;
       return this.#request(request, value);
     }
@@ -97,7 +98,7 @@ export class ClusterMaps {
 
   async #request(request: MapRequest, value: Uint8Array): Promise<Uint8Array> {
     const answer =
-      (this.standbys.has(request.map) ? undefined : await this.#serve(request, value)) ??
+      (this.standbys.get(request.map) ? undefined : await this.#serve(request, value)) ??
       (this.#borrowed.has(request.map) ? undefined : await this.#holders.ask(request, value)) ??
       (await this.#serveOlder(request, value)) ??
       // Our program may have opened the map in the meantime.
@@ -112,9 +113,15 @@ export class ClusterMaps {
     value: Uint8Array,
     untilMs = Number.POSITIVE_INFINITY,
   ): Promise<Uint8Array | undefined> {
+    const needsRecords = request.do !== 'options';
+    const standby = needsRecords ? this.standbys.get(request.map) : undefined;
+    if (standby) {
+      await standby.prepare(request);
+      if (!standby.takes(request, value)) return undefined;
+    }
     const held = this.#maps.get(request.map);
     if (!held) return undefined;
-    if (!held.map.isEstablished && request.do !== 'options') await this.#synced(held.map);
+    if (needsRecords && !held.map.isEstablished && !standby?.isLoaded) await this.#synced(held.map);
     // A write after the handover would be lost, so a leaving node passes it on to the next holder.
     if (this.#maps.get(request.map) !== held || (this.#isLeaving && isWrite(request))) return undefined;
     return this.#clock.wallMs() < untilMs ? answerFrom(held, request, value) : undefined;
