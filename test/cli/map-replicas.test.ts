@@ -112,7 +112,7 @@ test('a program that has gained a secret crashes, and the next one gets the late
   const { cluster, map } = await redeploy('gained', {}, { secret: 's' });
   await expect.poll(() => map.has('flag'), HANG).toBe(true);
   map.set('own', '1');
-  await put('gained', 'flag', '2');
+  map.set('flag', '2');
   await map.exchange('one');
   await cluster.stop();
   const { map: next } = await deploy('gained', { secret: 's' });
