@@ -9,4 +9,24 @@ export interface Accepted {
   readonly reason: string;
 }
 
-export const ACCEPTED: readonly Accepted[] = [];
+export const ACCEPTED: readonly Accepted[] = [
+  {
+    observation: 'order: leave after message',
+    cases: /leaves in a cut/,
+    atMost: 1,
+    reason: 'The last messages of a member come before its leave, and not after it (topic-5).',
+  },
+  {
+    observation: 'highest: attempt',
+    cases: /^everything heavy|^alarms .* kills:[1-9]/,
+    atMost: 2,
+    reason: 'A handler that a crash or a handoff has cut short must see that it may have run before (actor-10).',
+  },
+  {
+    observation: 'ms: alarm late',
+    cases: /^everything heavy kill:b kill:c/,
+    atMost: 10_000,
+    reason:
+      'A burst starts 250 ms later, to protect a shared service. Here the second crash then hits its retries, which take turns.',
+  },
+];
