@@ -130,6 +130,8 @@ const SUITES = {
       REDIS: attempt('adapters', findRedis) ?? '',
     }),
   },
+  frameworks: { prepare: prepareFrameworks },
+  shutdown: { isLong: true, prepare: prepareFrameworks },
   macos: { wrapper: () => checkedNamespace(LIKE_MACOS) },
 };
 
@@ -350,6 +352,10 @@ function unpackDebian(name, program, libraries = '') {
 function prepareNodeTools() {
   if (`${process.platform}-${process.arch}` !== 'linux-x64') throw new Unavailable('it needs Linux on x64', false);
   return { NODE_TOOLS: installPackages('node-tools') };
+}
+
+function prepareFrameworks() {
+  return { FRAMEWORKS: installPackages('frameworks'), NEWEST_NODE: installNode(NEWEST_NODE) };
 }
 
 function preparePostgres() {

@@ -26,8 +26,8 @@ export class Folder {
   }
 
   /** Starts `node ...args`, as in a separate terminal. */
-  node(args, env = {}) {
-    const program = new Program(args, this.#path, env);
+  node(args, env = {}, execPath = process.execPath) {
+    const program = new Program(args, this.#path, env, execPath);
     this.#programs.push(program);
     return program;
   }
@@ -45,9 +45,9 @@ class Program {
   #closed;
   #waiting = new Set();
 
-  constructor(args, cwd, env) {
+  constructor(args, cwd, env, execPath) {
     // Both outputs share one pipe: two pipes are read in no fixed order.
-    this.#child = spawn('/bin/sh', ['-c', 'exec "$@" 2>&1', 'sh', process.execPath, ...args], {
+    this.#child = spawn('/bin/sh', ['-c', 'exec "$@" 2>&1', 'sh', execPath, ...args], {
       cwd,
       env: { ...process.env, ...env },
     });

@@ -44,9 +44,9 @@ export type {
 } from './cluster/features/operations/admin.ts';
 export type { ClusterKeys } from './cluster/features/operations/keys.ts';
 export type { ProgramReport, ShardActivity } from './cluster/features/operations/program-report.ts';
-export type { Closable, ShutdownOptions } from './cluster/features/operations/shutdown-options.ts';
 export type { WarningStats } from './cluster/features/operations/warning-log.ts';
 export type { OldestOptions, ZoneInfo } from './cluster/features/operations/zones.ts';
+export type { Closable, ShutdownOptions } from './cluster/features/shutdown/shutdown-options.ts';
 export type { TopicStats } from './cluster/features/topics/topic-counters.ts';
 export type {
   FlushOptions,

@@ -131,7 +131,7 @@ function release(): Check[] {
     row('coverage', 'computes', 30, make('coverage', 'test/wire/settled.test.ts'), tests),
 
     // These suites share installations, so they run in turn.
-    ...[...RELEASE_SUITES, 'flags', 'restarts', 'settled'].map((name) => suite(name, 'timed', tests)),
+    ...[...RELEASE_SUITES, 'flags', 'restarts', 'settled', 'shutdown'].map((name) => suite(name, 'timed', tests)),
     row('platforms', 'timed', 45, make('platforms'), tests),
     row('test-arm', 'timed', 20, make('test-arm'), tests),
     row('kv-soak', 'timed', 10, make('kv-soak', '--minutes 1'), product),

@@ -7,6 +7,7 @@ import type { GossipEvent } from '../protocol/base/types.ts';
 import type { Registry, RegistryOptions } from '../registry/registry.ts';
 import type { Services, ServicesOf } from '../registry/types.ts';
 import type { CallInterceptor, FencedOptions, ShardsOptions } from '../shards/types.ts';
+import { NOTICE } from '../topics/wire.ts';
 import type { Clock } from '../util/clock.ts';
 import type { EventBuffer } from '../util/event-buffer.ts';
 import { AS_IS, BOOLEAN, NUMBER, readOptions } from '../util/options.ts';
@@ -37,6 +38,7 @@ import { perMessage, type TopicBatch } from './events/topic-batch.ts';
 import { ClusterShards } from './features/calls/cluster-shards.ts';
 import type { Combine, Combined, CombineOptions } from './features/calls/combined.ts';
 import { LeafRequestHandler } from './features/calls/leaf-request-handler.ts';
+import { Leavers } from './features/calls/leavers.ts';
 import { MemberCalls } from './features/calls/member-calls.ts';
 import { distancesTo, type NearestOptions, nearestArguments, roundTripOf } from './features/calls/nearest.ts';
 import { chooseOwners, type OwnersOptions } from './features/calls/owners.ts';
@@ -49,12 +51,8 @@ import type { MapWarning } from './features/maps/map-warnings.ts';
 import { ClusterMaps, checkMaps } from './features/maps/maps.ts';
 import { openRegistry } from './features/maps/registry-port.ts';
 import { ClusterAdmin } from './features/operations/admin.ts';
-import { connectionsOf } from './features/operations/closables.ts';
 import { ClusterKeys } from './features/operations/keys.ts';
 import { warnOfMissingAddon } from './features/operations/missing-addon.ts';
-import { type EndingNode, leave, shutDown } from './features/operations/shutdown.ts';
-import { leaveArguments, type ShutdownOptions, shutdownArguments } from './features/operations/shutdown-options.ts';
-import { exitOnSignals } from './features/operations/signals.ts';
 import { WarningLog } from './features/operations/warning-log.ts';
 import {
   keepZone,
@@ -64,6 +62,17 @@ import {
   type ZoneInfo,
   zonesOf,
 } from './features/operations/zones.ts';
+import { Entry } from './features/shutdown/closables.ts';
+import { failureWarner, lateCall } from './features/shutdown/late-calls.ts';
+import { RunningCalls } from './features/shutdown/running-calls.ts';
+import { type EndingNode, leave, shutDown } from './features/shutdown/shutdown.ts';
+import {
+  LEAVE_MS,
+  leaveArguments,
+  type ShutdownOptions,
+  shutdownArguments,
+} from './features/shutdown/shutdown-options.ts';
+import { exitOnSignals } from './features/shutdown/signals.ts';
 import { type Missed, type Published, PubSub } from './features/topics/pubsub.ts';
 import { SendQueue } from './features/topics/send-queue.ts';
 import {
@@ -149,6 +158,9 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
   #registry: Registry | undefined;
   readonly #calls: MemberCalls;
   readonly #requests: Requests;
+  readonly #running = new RunningCalls();
+  readonly #leavers: Leavers;
+  readonly #warnOfFailure = failureWarner((message) => this.#warn('HEARSAY_SHUTDOWN', {}, message));
   readonly #sendQueue: SendQueue;
   #openPubSub: PubSub | undefined;
   readonly #layers = layerCallerOf((name, ...args) => this.#call(name, ...args));
@@ -178,8 +190,17 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
       warn: (fields, message) => this.#warn('HEARSAY_LINK_FAULT', fields, message),
     });
     this.#shards = new ClusterShards(this, this.#calls, clock, this.#warn);
-    this.#requests = new Requests(this.#layers, this.#calls, clock);
-    this.#requests.onRouting = (from, notice) => this.#pubSub.onNotice(from, notice);
+    this.#requests = new Requests(this.#layers, this.#calls, clock, this.#running);
+    this.#leavers = new Leavers({
+      clock,
+      self: () => this.name,
+      member: (name) => this.member(name),
+      notifyAll: () => this.#pubSub.notify(this.#pubSub.members(), Uint8Array.of(NOTICE.leaving)),
+    });
+    this.#requests.onRouting = (from, notice) => {
+      if (notice[0] === NOTICE.leaving) this.#leavers.add(from);
+      return this.#pubSub.onNotice(from, notice);
+    };
     const call: Bridge['call'] = (name, ...args) => this.#call(name, ...args);
     const mayBatch = settings.tuning.extensions !== false;
     this.#sendQueue = new SendQueue({ call, barrier: (run) => this.#require().barrier(run) }, clock, mayBatch);
@@ -196,6 +217,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
       member: (member) => {
         this.#maps?.onMemberChange(member);
         this.#calls.onMemberChange(member);
+        if (member.status > STATUS.suspect) this.#leavers.onGone(member.name);
         // The first publish() may come while this member is away.
         (member.status === STATUS.dead && !this.#stopping ? this.#pubSub : this.#openPubSub)?.onMemberChange(member);
         this.#shards.onMemberChange(member);
@@ -373,11 +395,15 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
    * With `keys`, messages between hearsay members are protected against replay. This does not protect messages to and
    * from memberlist members, or to an "ip:port" that is no member's (SECURITY.md).
    */
-  async send(
+  send(
     to: Member | string,
     data: Uint8Array | string,
     options: { readonly reliable?: boolean | undefined; readonly topic?: string | undefined } = {},
   ): Promise<void> {
+    return this.#unlessLate('send()', this.#checkAndSend(to, data, options));
+  }
+
+  async #checkAndSend(to: Member | string, data: Uint8Array | string, options: object): Promise<void> {
     const { reliable, topic } = optionsArgument(options, { reliable: BOOLEAN, topic: AS_IS });
     const target = targetArgument('to', to);
     const isReliable = booleanArgument('reliable', reliable, false);
@@ -415,9 +441,9 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
     // An async function would create a promise for each message.
     try {
       if (this.#stopping && !this.#openPubSub?.closed) throw stopped();
-      return this.#pubSub.publish(topic, data, options);
+      return this.#unlessLate('publish()', this.#pubSub.publish(topic, data, options));
     } catch (error) {
-      return Promise.reject(error);
+      return this.#unlessLate('publish()', Promise.reject(error));
     }
   }
 
@@ -440,6 +466,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
       hasExtensions: this.#settings.tuning.extensions !== false,
       queueBytes: this.#settings.publishQueueBytes,
       warn: this.#warn,
+      running: this.#running,
       queue: (events, taken, later) => this.#published.queue(events, taken, later),
       holdEvents: (member) => this.#published.hold(member),
       delivered: () => this.#slices.caughtUp(),
@@ -484,20 +511,30 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
       if (this.#stopping) throw stopped();
       const delivery = this.#sendQueue.broadcast(topicHeadArgument(topic), dataArgument('data', data), mode);
       if (typeof topic === 'string') this.#pubSub.counters.sent(topic);
-      return delivery;
+      return this.#unlessLate('broadcast()', delivery);
     } catch (error) {
-      return Promise.reject(error);
+      return this.#unlessLate('broadcast()', Promise.reject(error));
     }
   }
 
   /** Replaces this node's metadata (at most 512 bytes). Resolves with false when the update took too long. */
-  async setMeta(meta: Uint8Array | string): Promise<boolean> {
-    return this.#call('setMeta', metaArgument(meta, this.self), BROADCAST_TIMEOUT_MS);
+  setMeta(meta: Uint8Array | string): Promise<boolean> {
+    return this.#unlessLate(
+      'setMeta()',
+      this.#setMeta(() => metaArgument(meta, this.self)),
+    );
   }
 
   /** Replaces all tags of this node. They travel in its metadata, so this replaces what setMeta() set. */
-  async setTags(tags: Tags): Promise<boolean> {
-    return this.#call('setMeta', tagsArgument(keepZone(tags, this.self)), BROADCAST_TIMEOUT_MS);
+  setTags(tags: Tags): Promise<boolean> {
+    return this.#unlessLate(
+      'setTags()',
+      this.#setMeta(() => tagsArgument(keepZone(tags, this.self))),
+    );
+  }
+
+  async #setMeta(meta: () => Uint8Array): Promise<boolean> {
+    return this.#call('setMeta', meta(), BROADCAST_TIMEOUT_MS);
   }
 
   /**
@@ -620,7 +657,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
    * hint, not a lock: while members come and go, two may believe that they own a key (docs/services.md).
    */
   owners(key: string, options: OwnersOptions = {}): readonly Member[] {
-    return chooseOwners(this, key, options);
+    return chooseOwners(this, this.#leavers, key, options);
   }
 
   /**
@@ -629,7 +666,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
    * Age is `startedAt`; members without one count as young, and on a tie the name that sorts first wins.
    */
   oldest(options: OldestOptions = {}): Member | undefined {
-    return oldestOf(this.members({ all: true }), options);
+    return this.#leavers.choose(this.members({ all: true }), (all) => [oldestOf(all, options) ?? []].flat())[0];
   }
 
   /** The zones of the cluster: their members, and whether they can be reached (docs/datacenters.md). */
@@ -665,15 +702,20 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
   }
 
   /**
-   * Leaves on purpose: the others see 'leave' instead of 'dead'. Drains its shards, waits until the update
-   * is sent (or the timeout), then stops. `await using` does the same. A second call waits for the first.
+   * Leaves on purpose: the others see 'leave' instead of 'dead'. Finishes its listeners, drains its shards, waits until
+   * the update is sent (or the timeout), then stops. `await using` does the same. A second call waits for the first.
    */
   async leave(options: LeaveOptions = {}): Promise<void> {
-    const { timeoutMs, lingerMs, rejectOnLoss } = leaveArguments(options, BROADCAST_TIMEOUT_MS);
-    this.#openPubSub?.subscriptions.calls.exemptCaller();
-    if (!this.#stopping) this.#leaving ??= leave(this.#ending, timeoutMs, lingerMs);
-    await (this.#stopping ?? this.#leaving);
+    const { timeoutMs, lingerMs, rejectOnLoss } = leaveArguments(options);
+    await this.#running.awaitEnd(this.#leave(timeoutMs, lingerMs, timeoutMs / 2 || Number.POSITIVE_INFINITY));
     if (rejectOnLoss) this.#shards.assertNoLoss();
+  }
+
+  #leave(timeoutMs: number, lingerMs: number, workMs: number): Promise<void> {
+    if (this.#stopping) return this.#stopping;
+    this.#beginEnd();
+    this.#leaving ??= leave(this.#ending, timeoutMs, lingerMs, workMs);
+    return this.#leaving;
   }
 
   /**
@@ -681,19 +723,20 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
    * (docs/shutdown.md). A second call waits for the first.
    */
   async shutdown(options: ShutdownOptions = {}): Promise<void> {
-    this.#openPubSub?.subscriptions.calls.exemptCaller();
     this.#shutdown ??= shutDown(this.#ending, shutdownArguments(options));
-    return this.#shutdown;
+    this.#beginEnd();
+    await this.#running.awaitEnd(this.#shutdown);
   }
 
   /**
    * Calls shutdown() and then exits the process, on SIGTERM, on SIGINT, and when a `node:cluster` worker is
-   * disconnected. A second signal exits at once. If shutdown() rejects, the error is printed, and the exit code is 1
+   * disconnected. A further SIGINT exits at once. If shutdown() rejects, the error is printed, and the exit code is 1
    * unless closing has only timed out. The process waits for all its members that have made this call. Returns a
    * function that undoes it. Throws ERR_ARGUMENT_INVALID, also in a worker thread, which gets no signals.
    */
   shutdownOnSignals(options: ShutdownOptions = {}): () => void {
-    for (const closable of shutdownArguments(options).closables) connectionsOf(closable);
+    // An entry watches the connections of its server.
+    for (const [i, closable] of shutdownArguments(options).closables.entries()) new Entry(closable, i);
     return exitOnSignals(this, () => this.shutdown(options));
   }
 
@@ -718,19 +761,31 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
     return `Cluster ${inspect({ name: this.name, address: this.self.address, backend: this.backend.name, members, state }, options)}`;
   }
 
+  #beginEnd(): void {
+    this.#pubSub.subscriptions.calls.beginEnd(this.#warnOfFailure);
+  }
+
+  /** Once the end of this node has begun, a call that fails unawaited is a warning. */
+  #unlessLate<T>(name: string, call: Promise<T>): Promise<T> {
+    return this.isReady ? call : lateCall(call, (error) => this.#warnOfFailure(name, error));
+  }
+
   get #ending(): EndingNode {
     return {
       ...this.#layers,
       clock: this.#clock,
       shards: this.#shards,
       pubSub: this.#pubSub,
+      leavers: this.#leavers,
+      running: this.#running,
+      requests: this.#requests,
       calls: this.#calls,
       sendQueue: this.#sendQueue,
       instances: () => this.#registry?.own ?? [],
       maps: () => this.#maps,
       isStopped: () => this.isStopped,
       announceLeave: (timeoutMs) => this.#call('leave', timeoutMs),
-      leave: (options) => this.leave(options),
+      leave: (workMs) => this.#leave(LEAVE_MS, 0, workMs),
       stop: () => this.stop(),
       warn: this.#warn,
     };
@@ -741,6 +796,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
     if (!bridge) return;
     this.#forgetSignal();
     this.#shards.stop();
+    this.#openPubSub?.subscriptions.calls.beginEnd(this.#warnOfFailure);
     this.#openPubSub?.stop();
     this.#sendQueue.flush();
     this.#calls.stop();

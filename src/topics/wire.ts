@@ -44,6 +44,8 @@ export const NOTICE = {
   relay: 2,
   /** Asks whether the sender has missed something in an outage. The engine's thread answers (runtime/absences.ts). */
   missed: 3,
+  /** The sender is about to end its subscriptions, so owners() must choose others (calls/leavers.ts). */
+  leaving: 4,
 } as const;
 
 /** A member may have missed messages of this topic, the latest of them `ageMs` ago. '' stands for any topic. */

@@ -69,5 +69,5 @@ test('a simulation, maps, services, shards and messages work with undefined opti
   expect(a.oldest(all('cluster/features/operations/zones', 'OldestOptions'))).toEqual(a.oldest());
   expect(a.owners('k', all('cluster/features/calls/owners', 'OwnersOptions'))).toEqual(a.owners('k'));
   await b.leave(all('cluster/bridge/abort', 'LeaveOptions'));
-  await a.shutdown(all('cluster/features/operations/shutdown-options', 'ShutdownOptions'));
+  await a.shutdown(all('cluster/features/shutdown/shutdown-options', 'ShutdownOptions'));
 });

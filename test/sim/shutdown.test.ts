@@ -1,6 +1,7 @@
 import { createServer } from 'node:http';
 import { describe, expect, it } from 'vitest';
 import { textOf } from '../../src/util/bytes.ts';
+import { LONG } from '../helpers/long.ts';
 import { joined } from '../helpers/simulations.ts';
 import { listen, publishSteadily, scene } from '../topics/scene.ts';
 
@@ -76,7 +77,7 @@ describe('work that runs when a shutdown begins', () => {
   const sleep = (sim, name, ms) => new Promise((resolve) => sim.node(name).link.clock.after(ms, resolve));
 
   // Guarantee shutdown-3
-  it('each entry has its own deadline, after a delay in which the node is not ready', async () => {
+  it('the entries after a late one share one deadline, after a delay in which the node is not ready', async () => {
     const { sim, clusters, warnings } = await scene(1);
     const [steps, beganMs] = [[], sim.nowMs];
     const step = (ms) => () => steps.push(Math.round(sim.nowMs - beganMs)) && sleep(sim, 'n0', ms);
@@ -84,10 +85,115 @@ describe('work that runs when a shutdown begins', () => {
     const ended = clusters[0].shutdown({ delayMs: 500, close: [step(1e6), step(2000), step(1e6), step(0)] });
     expect(clusters[0].isReady).toBe(false);
     await expect(ended).rejects.toMatchObject({ code: 'ERR_TIMEOUT' });
-    expect([steps, warnings[0]]).toEqual([
-      [500, 10_500, 12_500, 22_500],
-      ['HEARSAY_SHUTDOWN', 'HEARSAY_SHUTDOWN'],
-    ]);
+    expect([steps, warnings[0]]).toEqual([[500, 10_500, 12_500, 20_500], Array(3).fill('HEARSAY_SHUTDOWN')]);
+  });
+
+  it.each([
+    [[1e6, 1e6, 1e6], 20_000],
+    [[9000, 9000, 9000], 27_000],
+  ])('entries that take %j ms end after %i ms', async (times, endMs) => {
+    const { sim, clusters } = await scene(1);
+    const beganMs = sim.nowMs;
+    await clusters[0].shutdown({ close: times.map((ms) => () => sleep(sim, 'n0', ms)) }).catch(() => {});
+    expect(sim.nowMs - beganMs).toBeCloseTo(endMs, -3);
+  });
+
+  it('a listener that hangs takes no time from the entries', async () => {
+    const { sim, clusters, warnings } = await scene(1);
+    clusters[0].subscribe('t', () => new Promise(() => {}));
+    await clusters[0].publish('t', '');
+    await sim.runAsync(10);
+    const steps = [];
+    const close = [
+      createServer(),
+      () => sleep(sim, 'n0', 2000).then(() => steps.push('flush')),
+      () => steps.push('pool'),
+    ];
+    await clusters[0].shutdown({ close, timeoutMs: 5000 });
+    expect([steps, warnings[0]]).toEqual([['flush', 'pool'], ['HEARSAY_SHUTDOWN']]);
+  });
+
+  it.each([
+    ['owners', (cluster, key) => cluster.owners(key)[0], 1],
+    ['oldest', (cluster) => cluster.oldest(), 0],
+  ])('each job reaches a member that %s() chooses, and its result arrives', LONG, async (_, choose, leaver) => {
+    const { sim, clusters, warnings } = await scene(3);
+    const source = clusters[2];
+    const results = listen(sim, source, 'done');
+    for (const cluster of clusters)
+      cluster.subscribe('jobs', async ({ data }) => {
+        if (!choose(cluster, data.join()).isSelf) return;
+        await sleep(sim, cluster.name, 1000);
+        await cluster.publish('done', data);
+      });
+    const traffic = publishSteadily(sim, [source], 'jobs');
+    await traffic(300);
+    await Promise.all([clusters[leaver].leave(), traffic(1500)]);
+    await sim.runAsync(2000);
+    expect([new Set(results.ids).size, results.gaps, warnings.flat()]).toEqual([1800, [], []]);
+    // Both the old and the new owner take those that are under way with the notice.
+    expect(results.ids.length).toBeLessThan(1810);
+  });
+
+  it.each([0, 1500])('with nothing to wait for, leave() is quick %i ms after a silent failure', async (ms) => {
+    const { sim, clusters, warnings } = await scene(4);
+    for (const cluster of clusters) cluster.subscribe('t', () => {});
+    for (const cluster of clusters.slice(ms > 0 ? 0 : 1)) await cluster.publish('t', '').then(() => cluster.flush());
+    sim.rule(({ from, to }) => (from === 'n1' || to === 'n1' ? 'drop' : undefined));
+    await sim.runAsync(ms);
+    const beganMs = sim.nowMs;
+    await clusters[0].leave();
+    expect([sim.nowMs - beganMs < 700, warnings[0]]).toEqual([true, []]);
+  });
+
+  it('a member that leaves waits for a silent subscriber to which it owes messages', async () => {
+    const { sim, clusters } = await scene(3);
+    const heard = listen(sim, clusters[1], 't');
+    const traffic = publishSteadily(sim, [clusters[0]], 't');
+    await traffic(20);
+    sim.pause('n1', 2500);
+    await traffic(20);
+    await sim.runAsync(1500);
+    await clusters[0].leave();
+    expect([heard.ids.length, heard.gaps]).toEqual([40, []]);
+  });
+
+  it("during leave(), a running listener reaches the only host's shards, and otherwise these get messages", async () => {
+    const { sim, clusters } = await scene(3);
+    const seen = [];
+    const [busy, idle] = [0, 1].map((i) => {
+      const lose = () =>
+        new Promise((resolve) =>
+          i === 0 ? resolve('') : clusters[i].subscribe('tick', () => resolve(String(seen.push('message')))),
+        );
+      return clusters[i].shards(`s${i}`, { count: 1, gain: () => ({}), answer: () => 'shard', lose, onLoss() {} });
+    });
+    await Promise.all([busy.ready(), idle.ready()]);
+    clusters[0].subscribe('job', async () => seen.push(textOf(await sleep(sim, 'n0', 500).then(() => busy.ask('k')))));
+    clusters[1].subscribe('other', () => {});
+    await clusters[2].publish('job', '');
+    await sim.runAsync(100);
+    await Promise.all([clusters[0].leave(), clusters[1].leave(), publishSteadily(sim, [clusters[2]], 'tick')(300)]);
+    expect(new Set(seen)).toEqual(new Set(['message', 'shard']));
+  });
+
+  it.each([
+    ['leave()', (cluster) => cluster.leave()],
+    ['shutdown()', (cluster) => cluster.shutdown({ close: createServer() })],
+  ])('during %s, every question to a listed member is answered', async (_, end) => {
+    const { sim, clusters, warnings } = await scene(2);
+    const [asker, leaver] = clusters;
+    leaver.answer(() => sleep(sim, 'n1', 300).then(() => 'ok'));
+    const asked = [];
+    const ask = async (ms) => {
+      for (let i = 0; i < ms && asker.member('n1').status === 'alive'; i += 20) {
+        asked.push(asker.ask(['n1'], '').then(({ answers }) => answers.size));
+        await sim.runAsync(20);
+      }
+    };
+    await ask(100);
+    await Promise.all([end(leaver), ask(5000)]);
+    expect([new Set(await Promise.all(asked)), warnings.flat()]).toEqual([new Set([1]), []]);
   });
 
   it.each([
@@ -172,12 +278,12 @@ describe('work that runs when a shutdown begins', () => {
       await Promise.all(hosts.map((host) => host.settled()));
       const [answers, openAtEnd] = [[], []];
       const ends = clusters.map((cluster, i) => {
-        const close = async () => {
+        const request = async () => {
           await sleep(sim, cluster.name, 700);
           answers.push(...(await Promise.all([...'abcdefgh'].map((key) => hosts[i].ask(key, '').then(textOf)))));
           await sleep(sim, cluster.name, 700);
         };
-        return cluster.shutdown({ close: [{ server: createServer(), close }, () => openAtEnd.push(open[i])] });
+        return cluster.shutdown({ close: [request, createServer(), () => openAtEnd.push(open[i])] });
       });
       await Promise.all(ends);
       expect([answers, openAtEnd]).toEqual([new Array(8 * count).fill('ok'), open.map(() => 0)]);

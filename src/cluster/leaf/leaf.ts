@@ -18,6 +18,7 @@ import { systemClock } from '../bridge/system-clock.ts';
 import type { Message } from '../events/events.ts';
 import type { LogLevel } from '../events/logger.ts';
 import type { Answers } from '../features/calls/requests.ts';
+import { failureWarner, lateCall } from '../features/shutdown/late-calls.ts';
 import {
   type FlushOptions,
   flushSignal,
@@ -259,7 +260,12 @@ export class Leaf extends EventEmitter<LeafEventMap> implements AsyncDisposable 
    * Publishes up to 64 KiB through a core member, and resolves when that member has the message. After ERR_TIMEOUT, it
    * may still have been published.
    */
-  async publish(topic: string, data: Uint8Array | string, options?: PublishOptions): Promise<void> {
+  publish(topic: string, data: Uint8Array | string, options?: PublishOptions): Promise<void> {
+    const sent = this.#publish(topic, data, options);
+    return this.#stopping ? lateCall(sent, (error) => this.#warnOfFailure('publish()', error)) : sent;
+  }
+
+  async #publish(topic: string, data: Uint8Array | string, options: PublishOptions | undefined): Promise<void> {
     topicArgument(topic);
     const [bytes, isForSelf] = [messageArgument('publish', data), selfOption(options)];
     if (this.#stopping) throw stopped();
@@ -328,9 +334,10 @@ export class Leaf extends EventEmitter<LeafEventMap> implements AsyncDisposable 
    */
   async leave(): Promise<void> {
     const { calls, index } = this.#subscriber.subscriptions;
-    calls.exemptCaller();
+    calls.beginEnd(this.#warnOfFailure);
     this.#subscriber.stop();
-    if (index.size > 0 && !(await within(systemClock(false), LISTENERS_MS, calls.finished()))) this.#warnOfListener();
+    if (index.size > 0 && !(await within(systemClock(false), LISTENERS_MS, calls.running.finished())))
+      this.#warnOfEnd(`this leaf stops before these have finished: ${calls.running.giveUp().join(', ')}`);
     if (this.#publisher.settled) await this.#publisher.drain();
     this.#engine.leave();
     await this.stop();
@@ -351,7 +358,7 @@ export class Leaf extends EventEmitter<LeafEventMap> implements AsyncDisposable 
     this.#forgetSignal();
     this.#lookups.abort();
     this.#subscriber.stop();
-    this.#subscriber.subscriptions.calls.close(this.#warnOfListener);
+    this.#subscriber.subscriptions.calls.beginEnd(this.#warnOfFailure);
     this.#endStart();
     clearTimeout(this.#timer);
     clearInterval(this.#resolver);
@@ -362,8 +369,8 @@ export class Leaf extends EventEmitter<LeafEventMap> implements AsyncDisposable 
     this.#log('info', {}, 'leaf stopped');
   }
 
-  readonly #warnOfListener = (): void =>
-    this.#log('warn', { code: 'HEARSAY_SHUTDOWN' }, 'this leaf stops before its listeners have finished');
+  readonly #warnOfEnd = (message: string): void => this.#log('warn', { code: 'HEARSAY_SHUTDOWN' }, message);
+  readonly #warnOfFailure = failureWarner(this.#warnOfEnd);
 
   #log(level: LogLevel, fields: object, message: string): void {
     this.#settings.logger[level]({ leaf: this.name, ...fields }, message);

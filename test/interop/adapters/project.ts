@@ -96,7 +96,7 @@ export class Project {
 
 export type Remote = ReturnType<Project['remote']>;
 
-async function nodeOf(major: number): Promise<string> {
+export async function nodeOf(major: number): Promise<string> {
   if (process.versions.node.startsWith(`${major}.`)) return process.execPath;
   const args = ['-y', '--prefer-offline', '-p', `node@${major}`, '--', 'node', '-p', 'process.execPath'];
   return (await run('npx', args)).stdout.trim();

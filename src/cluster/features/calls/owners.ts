@@ -5,6 +5,7 @@ import { chooseByKey } from '../../../util/rendezvous.ts';
 import type { Tags } from '../../../wire/tags.ts';
 import type { Member } from '../../members/member.ts';
 import { withTags } from '../operations/zones.ts';
+import type { Leavers } from './leavers.ts';
 
 /** Options of `cluster.owners()`. */
 export interface OwnersOptions {
@@ -28,12 +29,20 @@ interface OwnersCluster {
 }
 
 /** The members that rendezvous hashing chooses for a key. Throws ERR_ARGUMENT_INVALID. */
-export function chooseOwners(cluster: OwnersCluster, key: string, options: OwnersOptions): readonly Member[] {
+export function chooseOwners(
+  cluster: OwnersCluster,
+  leavers: Leavers,
+  key: string,
+  options: OwnersOptions,
+): readonly Member[] {
   const { tag, service, copies = 1 } = readOptions('owners()', options, { tag: AS_IS, service: AS_IS, copies: NUMBER });
   if (typeof key !== 'string') throw invalidArgument(`key: expected a text, got ${typeof key}`);
   if (!isIntegerWithin(copies, 1, 1000))
     throw invalidArgument(`copies: expected a whole number from 1 to 1000, got ${String(copies)}`);
-  if (service === undefined) return chooseByKey(key, withTags(cluster.members(), tag), ({ name }) => name, copies);
+  if (service === undefined)
+    return leavers.choose(withTags(cluster.members(), tag), (members) =>
+      chooseByKey(key, members, ({ name }) => name, copies),
+    );
   const names = new Set(
     cluster
       .registry()
@@ -41,8 +50,6 @@ export function chooseOwners(cluster: OwnersCluster, key: string, options: Owner
       .ranked(key)
       .map(({ member }) => member),
   );
-  return withTags(
-    [...names].flatMap((name) => cluster.member(name) ?? []),
-    tag,
-  ).slice(0, copies);
+  const ranked = [...names].flatMap((name) => cluster.member(name) ?? []);
+  return leavers.choose(withTags(ranked, tag), (members) => members.slice(0, copies));
 }

@@ -20,6 +20,7 @@ import {
   topicArgument,
 } from '../../input/arguments.ts';
 import { dataProblem } from '../../input/checks.ts';
+import type { RunningCalls } from '../shutdown/running-calls.ts';
 import { AskRouter } from './ask-router.ts';
 import { type Combine, type Combined, type CombineOptions, combineArguments, combinedAnswer } from './combined.ts';
 import { type MemberCalls, prefixed } from './member-calls.ts';
@@ -73,6 +74,7 @@ export type RequestEvent = Extract<FeatureEvent, { readonly type: 'question' | '
 export class Requests {
   readonly #layers: LayerCaller;
   readonly #router: AskRouter;
+  readonly #running: RunningCalls;
   /** The handlers, by topic. Requests without a topic go to the handler of ''. */
   readonly #handlers = new Map<string, QuestionHandler>();
   /** Returns the reason why a service instance that runs on this node is not healthy. */
@@ -85,8 +87,10 @@ export class Requests {
   onRouting: ((from: string, notice: Uint8Array) => boolean) | undefined;
   /** Number of requests that the handler has not answered yet. */
   #open = 0;
+  #isRefusing = false;
 
-  constructor(layers: LayerCaller, links: MemberCalls, clock: Clock) {
+  constructor(layers: LayerCaller, links: MemberCalls, clock: Clock, running: RunningCalls) {
+    this.#running = running;
     this.#layers = layers;
     this.#router = new AskRouter(links, clock, (request) => callLayer(layers, 'messages', 'ask', request));
   }
@@ -107,6 +111,11 @@ export class Requests {
     const key = topic === undefined ? '' : topicArgument(topic);
     if (functionArgument('handler', handler)) this.#handlers.set(key, handler as QuestionHandler);
     else this.#handlers.delete(key);
+  }
+
+  /** From now on the handlers get no requests, because a shutdown closes what they may need. */
+  refuse(): void {
+    this.#isRefusing = true;
   }
 
   /** Implements both overloads of Cluster.ask(): to a list of members, or to all members. */
@@ -215,7 +224,7 @@ export class Requests {
 
   async #answer(from: string, asked: Uint8Array, hasTopic: boolean): Promise<Reply> {
     const frame = hasTopic ? parseFrame(asked) : { topic: '', data: asked };
-    const handler = frame && this.#handlers.get(frame.topic);
+    const handler = frame && !this.#isRefusing && this.#handlers.get(frame.topic);
     if (!frame || !handler) return { outcome: OUTCOME.unable, data: bytesOf('its program answers no questions') };
     // Limit the open requests here too. The engine has its own limit, but stops counting a request once the asker has
     // given up. If the handler never answers, such requests would pile up here without bound.
@@ -226,11 +235,12 @@ export class Requests {
       const result = handler({ from, data: frame.data });
       // If the result is already bytes, do not await it, so that it is copied at once. During an await, the handler
       // could run for the next request and overwrite the buffer that it has returned.
-      const given = isUint8Array(result) ? result : await result;
+      const isDone = typeof result !== 'object' || isUint8Array(result);
+      const given = isDone ? result : await this.#running.watch(result, 'answer() handler', frame.topic, rethrow);
       const answer = typeof given === 'number' ? String(given) : given;
       const problem = dataProblem('answer', answer);
       if (problem !== undefined) return failed(problem);
-      const data = typeof answer === 'string' ? bytesOf(answer) : new Uint8Array(answer);
+      const data = typeof answer === 'string' ? bytesOf(answer) : new Uint8Array(answer as Uint8Array);
       if (data.length <= REQUEST_BYTES_MAX) return { outcome: OUTCOME.answer, data };
       return failed(`answer: expected at most ${REQUEST_BYTES_MAX} bytes, got ${data.length}`);
     } catch (error) {
@@ -239,6 +249,10 @@ export class Requests {
       this.#open--;
     }
   }
+}
+
+function rethrow(error: unknown): never {
+  throw error;
 }
 
 function jsonOf(data: Uint8Array): unknown {

@@ -1,85 +1,87 @@
 import { SENT } from '../../../topics/publisher.ts';
+import { RunningCalls } from '../shutdown/running-calls.ts';
 
-/** The promises of this many of the latest calls are kept, besides those that watch() has taken. */
+/** The promises of this many of the latest calls are remembered, besides those that watch() has taken. */
 const KEPT = 1024;
+
+export type OnFailure = (what: string, error: unknown) => void;
 
 /**
  * Calls the listeners of subscriptions, and lets a node that leaves wait for the asynchronous ones. A promise that the
  * program may also hold gets no handler until then, because that would hide its rejection or report it twice.
  */
 export class ListenerCalls {
-  isCalling = false;
-  readonly #latest: Promise<unknown>[] = [];
-  readonly #watched = new Set<Promise<unknown>>();
+  readonly running: RunningCalls;
+  /** True once a listener has returned a promise. */
+  hasBeenAsync = false;
+  /** Weak, because a promise holds its result. Whoever can still settle it keeps it alive. */
+  readonly #latest: (readonly [call: WeakRef<Promise<unknown>>, topic: string])[] = [];
   #count = 0;
   #isExempt = false;
-  #onRefused: (() => void) | undefined;
+  #onFailure: OnFailure | undefined;
+
+  constructor(running = new RunningCalls()) {
+    this.running = running;
+  }
 
   /** Calls `run` for each item, although some throw. The first error is thrown afterwards, the others on their own. */
-  each<T, A>(items: readonly T[], run: (item: T, argument: A) => unknown, argument: A): void {
+  each<T extends { readonly topic: string }, A>(
+    items: readonly T[],
+    run: (item: T, argument: A) => unknown,
+    argument: A,
+  ): void {
     let errors: unknown[] | undefined;
-    this.isCalling = true;
     for (let i = 0; i < items.length; i++) {
+      const item = items[i] as T;
       try {
         this.#isExempt = false;
-        const result = run(items[i] as T, argument);
-        if (result instanceof Promise && result !== SENT && !this.#isExempt) this.#keep(result);
+        const result = run(item, argument);
+        if (result instanceof Promise && result !== SENT) this.#keep(result, item.topic);
       } catch (error) {
-        errors ??= [];
-        errors.push(error);
+        if (this.#onFailure) this.#onError(error, item.topic);
+        else errors = [...(errors ?? []), error];
       }
     }
-    this.isCalling = false;
     if (!errors) return;
     for (const error of errors.slice(1)) queueMicrotask(() => rethrow(error));
     throw errors[0];
   }
 
   /** Takes the promise of an `async` listener, which nobody else holds, for as long as it is pending. */
-  watch(call: Promise<unknown>): void {
-    if (this.#isExempt) return;
-    const end = (): unknown => this.#watched.delete(ended);
-    const ended: Promise<unknown> = call.then(end, (error) => {
-      end();
-      this.#onError(error);
-    });
-    this.#watched.add(ended);
+  watch(call: Promise<unknown>, topic: string): void {
+    this.hasBeenAsync = true;
+    if (this.#isExempt) call.catch((error: unknown) => this.#onError(error, topic));
+    else void this.running.watch(call, 'listener', topic, this.#onError);
   }
 
-  /** The running listener, if any, has begun the node's end and may await it. So that end must not wait for it. */
-  exemptCaller(): void {
+  /**
+   * The node's end begins. From now on, a listener's failure goes to `onFailure`, and crashes nothing. A listener that
+   * is on the stack has begun that end and may await it, so the end must not wait for it.
+   */
+  beginEnd(onFailure: OnFailure): void {
     this.#isExempt = true;
-  }
-
-  /** Resolves when the calls so far have finished. */
-  async finished(): Promise<void> {
-    await Promise.all([...(await this.#watchRunning()), ...this.#watched]);
-  }
-
-  /** From now on, a listener that rejects because the node has stopped calls `onRefused`, and crashes nothing. */
-  close(onRefused: () => void): void {
-    this.#onRefused = onRefused;
-    void this.#watchRunning();
-  }
-
-  #keep(call: Promise<unknown>): void {
-    if (this.#onRefused) call.catch(this.#onError);
-    else this.#latest[this.#count++ % KEPT] = call;
-  }
-
-  async #watchRunning(): Promise<Promise<unknown>[]> {
-    // A call that had rejected before has been reported. Its handler runs before the `await` below continues.
+    this.#onFailure = onFailure;
+    // A call that had rejected before has been reported. Its handler runs before this microtask.
     let isNew = false;
-    const calls = this.#latest.splice(0).map((call) => call.catch((error) => isNew && this.#onError(error)));
-    this.#count = 0;
-    await undefined;
-    isNew = true;
-    return calls;
+    const onError = (error: unknown, topic: string): void => void (isNew && this.#onError(error, topic));
+    for (const [reference, topic] of this.#latest.splice(0)) {
+      const call = reference.deref();
+      if (call) void this.running.watch(call, 'listener', topic, onError);
+    }
+    queueMicrotask(() => {
+      isNew = true;
+    });
   }
 
-  readonly #onError = (error: unknown): void => {
-    if (this.#onRefused && (error as { code?: unknown } | undefined)?.code === 'ERR_CLUSTER_STOPPED') this.#onRefused();
-    else void Promise.reject(error);
+  #keep(call: Promise<unknown>, topic: string): void {
+    this.hasBeenAsync = true;
+    if (this.#onFailure) this.watch(call, topic);
+    else this.#latest[this.#count++ % KEPT] = [new WeakRef(call), topic];
+  }
+
+  readonly #onError = (error: unknown, topic: string): void => {
+    if (!this.#onFailure) throw error;
+    this.#onFailure(`the listener of ${JSON.stringify(topic)}`, error);
   };
 }
 

@@ -21,6 +21,7 @@ import { type Bridge, layerCallerOf } from '../../bridge/bridge.ts';
 import { dataArgument, topicArgument } from '../../input/arguments.ts';
 import type { MemberCalls } from '../calls/member-calls.ts';
 import type { MapWarning } from '../maps/map-warnings.ts';
+import type { RunningCalls } from '../shutdown/running-calls.ts';
 import { LeafFeeds } from './leaf-feeds.ts';
 import { TopicCounters } from './topic-counters.ts';
 import { type PublishOptions, type Subscription, Subscriptions, selfOption } from './topics.ts';
@@ -31,6 +32,8 @@ const WARNING_PAUSE_MS = 10_000;
 const BURST_MS = 0.02;
 /** How long a member that leaves waits for its publishers to end their links, ms. */
 const UNSUBSCRIBE_MS = 1000;
+/** The same, where a later message loses nothing: the listeners are synchronous, and this member does not publish. */
+const UNSUBSCRIBE_SHORT_MS = 20;
 
 /** A chunk of published messages. It is queued once for each message, and `at` moves on with each delivery. */
 export interface Published {
@@ -54,6 +57,7 @@ export interface PubSubParts {
   readonly hasExtensions: boolean;
   readonly queueBytes: number | undefined;
   readonly warn: MapWarning;
+  readonly running: RunningCalls;
   queue(events: readonly (Missed | Published)[], taken: () => void, later?: (run: () => void) => void): void;
   readonly holdEvents: TopicsPort['holdEvents'];
   /** Resolves when the listeners have got all messages that wait now. */
@@ -84,6 +88,8 @@ export class PubSub implements TopicsPort {
   #readMs = Number.NEGATIVE_INFINITY;
   /** A member that leaves ends its subscriptions first, so that their listeners can still publish. */
   #stage: 'open' | 'unsubscribed' | 'stopped' = 'open';
+  /** True while unsubscribe() waits for the listeners to take what has arrived. */
+  hasBacklog = false;
   /** Set when publishing closes. Resolves with the members that may lack messages. */
   closed: Promise<readonly string[]> | undefined;
 
@@ -101,6 +107,8 @@ export class PubSub implements TopicsPort {
         changed: (change) => this.subscriber.onChange(change),
       },
       this.counters,
+      undefined,
+      parts.running,
     );
     this.subscriber = new Subscriber(this, this.subscriptions.index);
   }
@@ -114,7 +122,7 @@ export class PubSub implements TopicsPort {
         'ERR_MESSAGE_TOO_LARGE',
         `publish: expected at most ${MESSAGE_BYTES_MAX} bytes, got ${data.length}`,
       );
-    if (this.closed) return this.#refuse();
+    if (this.closed) throw stopped();
     if (!this.#parts.hasExtensions)
       throw new HearsayError('ERR_TOPIC_UNSUPPORTED', 'topic: this node has `extensions` off');
     this.#publisher ??= this.#openPublisher();
@@ -146,20 +154,6 @@ export class PubSub implements TopicsPort {
       });
     return publisher;
   }
-
-  /** Broadcasts and direct messages arrive until the node stops. A listener that answers one must not crash it. */
-  #refuse(): Promise<void> {
-    const refusal = Promise.reject(stopped());
-    if (this.subscriptions.calls.isCalling) refusal.catch(this.#warnOfRefusal);
-    return refusal;
-  }
-
-  readonly #warnOfRefusal = (): void =>
-    this.warn(
-      'HEARSAY_SHUTDOWN',
-      this.name,
-      'the call of a listener was refused, because this node has stopped sending',
-    );
 
   async flush(signal: AbortSignal | undefined): Promise<void> {
     if (signal?.aborted && !this.#publisher) throw flushAborted(signal, []);
@@ -261,20 +255,23 @@ export class PubSub implements TopicsPort {
     return extended && this.#parts.bridge.hasProgram?.(name) !== false;
   }
 
-  /** Ends the subscriptions at their publishers. Resolves when the listeners have finished with what has arrived. */
+  /** Ends the subscriptions at their publishers. Resolves when the listeners have been called with what has arrived. */
   async unsubscribe(): Promise<void> {
     if (this.#stage !== 'open') return;
     this.#stage = 'unsubscribed';
-    await within(this.clock, UNSUBSCRIBE_MS, this.subscriber.leave());
-    this.subscriber.stop();
+    const ended = this.subscriber.leave();
+    if (this.#publisher || this.subscriptions.calls.hasBeenAsync) {
+      await within(this.clock, UNSUBSCRIBE_MS, ended);
+      this.subscriber.stop();
+    } else await within(this.clock, UNSUBSCRIBE_SHORT_MS, ended);
     this.#publisher?.commit();
+    this.hasBacklog = true;
     await this.#parts.delivered();
-    await this.subscriptions.calls.finished();
+    this.hasBacklog = false;
   }
 
   /** Refuses further messages, and sends those that wait. */
   close(limitMs: number): Promise<readonly string[]> {
-    this.subscriptions.calls.close(this.#warnOfRefusal);
     this.closed ??= this.#publisher?.leave(limitMs) ?? Promise.resolve([]);
     return this.closed;
   }
@@ -286,7 +283,6 @@ export class PubSub implements TopicsPort {
   stop(): void {
     this.#stage = 'stopped';
     this.closed ??= Promise.resolve([]);
-    this.subscriptions.calls.close(this.#warnOfRefusal);
     this.#publisher?.stop();
     this.subscriber.stop();
     this.#outages.stop();

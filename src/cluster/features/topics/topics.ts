@@ -13,6 +13,7 @@ import {
   topicArgument,
 } from '../../input/arguments.ts';
 import { invalidValue } from '../../input/describe.ts';
+import type { RunningCalls } from '../shutdown/running-calls.ts';
 import { ListenerCalls } from './listener-calls.ts';
 import type { TopicCounters, TopicStats } from './topic-counters.ts';
 
@@ -95,7 +96,7 @@ const FORMS = { prefix: BOOLEAN, onGap: AS_IS };
 /** The listeners of topics, on the application's thread. */
 export class Subscriptions {
   readonly index = new TopicIndex<Subscription>();
-  readonly calls = new ListenerCalls();
+  readonly calls: ListenerCalls;
   /** True from the first subscription on. */
   isUsed = false;
   readonly #port: SubscriptionsPort;
@@ -103,7 +104,8 @@ export class Subscriptions {
   readonly #counters: TopicCounters;
   readonly #topicsMax: number;
 
-  constructor(port: SubscriptionsPort, counters: TopicCounters, topicsMax = TOPICS_MAX) {
+  constructor(port: SubscriptionsPort, counters: TopicCounters, topicsMax = TOPICS_MAX, running?: RunningCalls) {
+    this.calls = new ListenerCalls(running);
     this.#topicsMax = topicsMax;
     this.#port = port;
     this.#counters = counters;
@@ -121,7 +123,9 @@ export class Subscriptions {
     const isPrefix = booleanArgument('prefix', optionsArgument(options, FORMS).prefix, false);
     const syncId = this.index.first(topic, isPrefix)?.syncId ?? 0;
     const isAsync = Reflect.get(listener, Symbol.toStringTag) === 'AsyncFunction';
-    const call: TopicListener = isAsync ? (message) => this.calls.watch(Promise.resolve(listener(message))) : listener;
+    const call: TopicListener = isAsync
+      ? (message) => this.calls.watch(Promise.resolve(listener(message)), topic)
+      : listener;
     const subscription = {
       topic,
       listener: call,

@@ -1,17 +1,22 @@
 import type { Cluster as NodeCluster, Worker } from 'node:cluster';
 import nodeModule from 'node:module';
 import { isMainThread } from 'node:worker_threads';
+import { within } from '../../../util/deadline.ts';
 import { invalidArgument } from '../../../util/error-helpers.ts';
 import { errorMessage } from '../../../util/error-message.ts';
-import { exit } from './shutdown.ts';
+import { systemClock } from '../../bridge/system-clock.ts';
+import { failureWarner, isOfHearsay } from './late-calls.ts';
 
-/** The exit codes with which a shell reports a process that these signals have killed. */
-const EXIT_CODES = { SIGINT: 130, SIGTERM: 143 } as const;
+const SIGNALS = ['SIGINT', 'SIGTERM'] as const;
+/** The exit code with which a shell reports a process that SIGINT has killed. */
+const INTERRUPTED = 130;
+/** The time for the readers of stdout and stderr, ms. */
+const OUTPUT_MS = 5000;
 /** A wrapper such as npm forwards a signal that its whole process group has got. That copy comes within this time, ms. */
 const COPY_MS = 250;
 /** nodemon restarts a process with this signal, and expects the process to die of it. */
 const RESTART = 'SIGUSR2';
-type Signal = keyof typeof EXIT_CODES;
+type Signal = (typeof SIGNALS)[number];
 type Shutdown = () => Promise<void>;
 
 /** On the global object, because a process exits only once, however many copies of this module it has loaded. */
@@ -32,6 +37,8 @@ class ProcessExit {
   #wasSignalled = false;
   /** The first signal, while copies of it may arrive. */
   #copied: Signal | undefined;
+  /** The other listeners for SIGINT, just after the first signal. */
+  #otherListeners: unknown[] = [];
   #isRestarting = false;
   #isEnding = false;
   #running = 0;
@@ -47,22 +54,41 @@ class ProcessExit {
   }
 
   #listen(how: 'on' | 'off'): void {
-    for (const signal of Object.keys(EXIT_CODES)) process[how](signal, this.#onSignal);
+    for (const signal of SIGNALS) process[how](signal, this.#onSignal);
     process[how === 'on' ? 'prependListener' : 'off'](RESTART, this.#onRestart);
     this.#worker?.[how]('disconnect', this.#onDisconnect);
   }
 
   readonly #onSignal = (signal: Signal): void => {
     if (signal === this.#copied) return;
-    if (this.#wasSignalled) process.exit(EXIT_CODES[signal]);
+    if (this.#wasSignalled) {
+      this.#onRepeat(signal);
+      return;
+    }
     this.#wasSignalled = true;
     this.#copied = signal;
+    if (signal === 'SIGINT')
+      process.nextTick(() => {
+        this.#otherListeners = process.listeners(signal);
+      });
     // After a block of the event loop, Node runs timers before it reads the signals that have waited.
     setTimeout(setImmediate, COPY_MS, () => {
       this.#copied = undefined;
     });
     this.#end();
   };
+
+  /** Apollo Server and NestJS clean up, remove their listeners, and raise the signal again. That is no second Ctrl-C. */
+  #onRepeat(signal: Signal): void {
+    const listeners: unknown[] = process.listeners(signal);
+    const gone = this.#otherListeners.findIndex((one) => !listeners.includes(one));
+    if (signal === 'SIGTERM') print('another SIGTERM has come, and the shutdown goes on; SIGINT would end it at once');
+    else if (gone >= 0) this.#otherListeners.splice(gone, 1);
+    else {
+      print('a further signal, SIGINT, ends the process before its shutdown has finished');
+      process.exit(INTERRUPTED);
+    }
+  }
 
   readonly #onRestart = (): void => {
     if (process.listenerCount(RESTART) === 1) {
@@ -86,23 +112,41 @@ class ProcessExit {
     this.#isEnding = true;
     // A member with `unref` would let the process end as soon as its servers have closed, before it has left.
     setInterval(() => undefined, 60_000);
+    const warn = failureWarner(print);
+    // Node reports an unhandled rejection here too. The call that a stopped member refuses is no fault of the program.
+    process.on('uncaughtException', (error) => {
+      if (process.listenerCount('uncaughtException') > 1) return;
+      warn('the program', error);
+      if (!isOfHearsay(error)) process.exitCode = 1;
+    });
     for (const shutdown of this.#shutdowns.values()) void this.#run(shutdown);
   }
 
   async #run(shutdown: Shutdown): Promise<void> {
     this.#running++;
     await shutdown().catch((error: unknown) => {
-      process.stderr.write(`hearsay: ${errorMessage(error)}\n`);
-      // A server with an event stream never closes in time, and that does not make a deploy a failure.
+      print(errorMessage(error));
+      // A client can keep a server from closing in time, and that does not make a deploy a failure.
       if ((error as { code?: unknown } | undefined)?.code !== 'ERR_TIMEOUT') process.exitCode = 1;
     });
-    if (--this.#running === 0) await exit(() => this.#exit());
+    if (--this.#running === 0) await this.#exit();
   }
 
-  #exit(): void {
+  async #exit(): Promise<void> {
+    // Node prints a warning, such as that of lost state, only in the next tick.
+    await new Promise(setImmediate);
+    const written = [process.stdout, process.stderr]
+      .filter((stream) => stream.writable && stream.writableLength > 0)
+      .map((stream) => new Promise((resolve) => stream.on('error', resolve).write('', resolve)));
+    if (!(await within(systemClock(false), OUTPUT_MS, Promise.all(written))))
+      print('the process exits before all its output has been read');
     if (this.#isRestarting) process.off(RESTART, this.#onRestart).kill(process.pid, RESTART);
     process.exit();
   }
+}
+
+function print(line: string): void {
+  process.stderr.write(`hearsay: ${line}\n`);
 }
 
 /** Only a child process can be a worker. Others do not load node:cluster, which takes some milliseconds. */

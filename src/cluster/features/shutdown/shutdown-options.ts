@@ -5,6 +5,9 @@ import { booleanArgument, msArgument, optionsArgument } from '../../input/argume
 import { hasMethods } from '../../input/checks.ts';
 import { invalidValue } from '../../input/describe.ts';
 
+/** The default `timeoutMs` of leave(). */
+export const LEAVE_MS = 5000;
+
 /**
  * Something to close: a function, which is awaited, or a server. A server's close() calls back, returns a
  * promise, or is synchronous and has no parameter.
@@ -13,11 +16,12 @@ export type Closable = (() => unknown) | { close(done: (error?: Error) => void):
 
 /** Options of `cluster.shutdown()`. */
 export interface ShutdownOptions extends Pick<LeaveOptions, 'rejectOnLoss'> {
-  /** The servers or functions to close after the node has drained. They are closed in the given order. */
+  /** The servers or functions to close, in the given order. List a server before the pools that it uses. */
   readonly close?: Closable | readonly Closable[] | undefined;
   /**
    * The time limit for all entries of `close` together, ms; 0 = no limit. After it, the remaining entries are started
-   * but not awaited, and the node leaves the cluster. By default, each entry has its own limit of 10 s.
+   * but not awaited, and the node leaves the cluster. Running listeners and answer() handlers get what the servers
+   * have left of it. By default, each entry has 10 s, and listeners have 2.5 s.
    */
   readonly timeoutMs?: number | undefined;
   /**
@@ -56,10 +60,10 @@ export function shutdownArguments(options: ShutdownOptions): ShutdownPlan {
 }
 
 /** Validates the options of leave() and fills in the defaults. Throws ERR_ARGUMENT_INVALID. */
-export function leaveArguments(options: LeaveOptions, defaultTimeoutMs: number): Resolved<LeaveOptions> {
+export function leaveArguments(options: LeaveOptions): Resolved<LeaveOptions> {
   const given = optionsArgument(options, { timeoutMs: MS, lingerMs: MS, rejectOnLoss: BOOLEAN });
   return {
-    timeoutMs: msArgument('timeoutMs', given.timeoutMs, defaultTimeoutMs),
+    timeoutMs: msArgument('timeoutMs', given.timeoutMs, LEAVE_MS),
     lingerMs: msArgument('lingerMs', given.lingerMs, 0),
     rejectOnLoss: booleanArgument('rejectOnLoss', given.rejectOnLoss, false),
   };

@@ -1,0 +1,93 @@
+import { inspect } from 'node:util';
+import { type Clock, TIMER_MS_MAX } from '../../../util/clock.ts';
+import { within } from '../../../util/deadline.ts';
+import { HearsayError } from '../../../util/errors.ts';
+import type { Entry } from './closables.ts';
+import { SILENCE_MS, type StreamLimits } from './streams.ts';
+
+/** The time for each entry of `close`, unless `timeoutMs` limits them together, ms. */
+const ENTRY_MS = 10_000;
+/** Streams end after this share of that time. So a default shutdown fits into Docker's 10 s although they are open. */
+const STREAM_SHARE = 0.8;
+/** The time for a server to close after its connections were cut, ms. */
+const PARTING_MS = 500;
+
+export interface CloserPort {
+  readonly clock: Clock;
+  warn(entry: string, message: string): void;
+  onError(error: unknown): void;
+}
+
+/**
+ * Drains and closes the entries of `close` within their time. They share `timeoutMs`, and the time between them does
+ * not count. Without it, each has ENTRY_MS, and all that follow a late one share another ENTRY_MS.
+ */
+export class Closer {
+  readonly #port: CloserPort;
+  readonly #timeoutMs: number | undefined;
+  /** When the load balancer has had its `delayMs`. */
+  readonly #startMs: number;
+  readonly #givenUp = new Set<Entry>();
+  /** Undefined while each entry has its own time. */
+  #sharedMs: number | undefined;
+
+  constructor(port: CloserPort, timeoutMs: number | undefined, delayMs: number) {
+    this.#port = port;
+    this.#timeoutMs = timeoutMs;
+    this.#startMs = port.clock.now() + delayMs;
+    this.#sharedMs = timeoutMs === 0 ? Number.POSITIVE_INFINITY : timeoutMs;
+  }
+
+  /** What is left of `timeoutMs`, if that was given. */
+  get leftMs(): number | undefined {
+    return this.#timeoutMs === undefined ? undefined : this.#sharedMs;
+  }
+
+  async drain(entry: Entry): Promise<void> {
+    const drained = entry.drain(this.#streamLimits, (what) => this.#warn(entry, what));
+    if ((await this.#wait(entry, drained)) && this.#sharedMs !== 0) await within(this.#port.clock, PARTING_MS, drained);
+  }
+
+  async close(entry: Entry): Promise<void> {
+    await this.#wait(entry, entry.close());
+  }
+
+  get #streamLimits(): StreamLimits {
+    if (this.#timeoutMs === undefined) {
+      const ms = Math.max(SILENCE_MS, this.#startMs + STREAM_SHARE * ENTRY_MS - this.#port.clock.now());
+      return { webSocketMs: ms, eventStreamMs: ms };
+    }
+    // A WebSocket that never falls silent must not take the time of the later entries.
+    const webSocketMs = STREAM_SHARE * (this.#timeoutMs > 0 ? (this.#sharedMs as number) : ENTRY_MS);
+    return { webSocketMs, eventStreamMs: Number.POSITIVE_INFINITY };
+  }
+
+  /** Resolves with true when it has given the work up. */
+  async #wait(entry: Entry, work: Promise<void>): Promise<boolean> {
+    const { clock, onError } = this.#port;
+    const [beganMs, leftMs] = [clock.now(), this.#sharedMs ?? ENTRY_MS];
+    const ended = work.catch((error: unknown) => {
+      this.#warn(entry, `has failed: ${inspect(error)}`);
+      onError(error);
+    });
+    if (leftMs > 0 && (await within(clock, leftMs > TIMER_MS_MAX ? 0 : leftMs, ended))) {
+      if (this.#sharedMs !== undefined) this.#sharedMs = Math.max(1, leftMs - (clock.now() - beganMs));
+      return false;
+    }
+    this.#sharedMs = this.#sharedMs === undefined ? ENTRY_MS : 0;
+    if (this.#givenUp.has(entry)) {
+      if (leftMs === 0) return true;
+    } else this.#givenUp.add(entry);
+    const limitMs = this.#timeoutMs ?? ENTRY_MS;
+    const cut = entry.isServer ? `, with ${entry.cut()}` : '';
+    const what = leftMs > 0 ? `is given up after ${limitMs} ms` : 'is started but not awaited, because the time is up';
+    this.#warn(entry, what + cut);
+    if (this.#givenUp.size === 1 && leftMs > 0)
+      onError(new HearsayError('ERR_TIMEOUT', `shutdown: ${entry.name} has not finished within ${limitMs} ms`));
+    return true;
+  }
+
+  #warn({ name }: Entry, what: string): void {
+    this.#port.warn(name, `${name} ${what}`);
+  }
+}

@@ -1,0 +1,207 @@
+import type { Server as HttpServer, IncomingMessage, ServerResponse } from 'node:http';
+import type { Http2Session, IncomingHttpHeaders, ServerHttp2Stream } from 'node:http2';
+import type { Server, Socket } from 'node:net';
+import { HeldClose } from './held-close.ts';
+import { protocolOf, responseOf, socketsOf } from './internals.ts';
+import { endKeepAlive } from './keep-alive.ts';
+import {
+  endStreams,
+  http2Stream,
+  nameOf,
+  responseStream,
+  SILENCE_MS,
+  type Stream,
+  type StreamLimits,
+  SWEEP_MS,
+  webSocketStream,
+} from './streams.ts';
+import { Traffic, watchUpgrade } from './traffic.ts';
+
+/**
+ * A connection without a request is closed after this silence, ms. Closing it at once would lose a request that is on
+ * its way, whereas the answer to that request can say `Connection: close`.
+ */
+const IDLE_MS = 250;
+
+export interface DrainOptions extends StreamLimits {
+  /** Gets the names of streams that were ended while in use. */
+  onCut(names: readonly string[]): void;
+  /** Called in each sweep in which connections remain, but none is about to send a request or awaits a WebSocket's answer. */
+  onCalm(): void;
+}
+
+/** The connections of a server, by what they do now. */
+interface Census {
+  readonly traffic: Set<Traffic>;
+  readonly idle: Socket[];
+  /** What these carry is known only if the socket above them is. */
+  readonly opaque: Socket[];
+  readonly responses: ServerResponse[];
+  readonly streams: Stream[];
+  http2Requests: number;
+}
+
+/** Ends the connections of a server, each as soon as that loses no work. Until then, HTTP/1 requests cost nothing. */
+export class ServerConnections {
+  readonly server: Server & Partial<Pick<HttpServer, 'closeIdleConnections' | 'closeAllConnections'>>;
+  readonly #isHttp: boolean;
+  /** With TLS, a connection is here twice: as its TCP socket, and as the socket above that. */
+  readonly #sockets = new Set<Socket>();
+  readonly #sessions = new Set<Http2Session>();
+  readonly #http2Streams = new Map<ServerHttp2Stream, IncomingHttpHeaders>();
+  readonly #traffic = new WeakMap<Socket, Traffic>();
+  readonly #ended = new WeakSet<Socket>();
+  #held: HeldClose | undefined;
+  #drained: Promise<void> | undefined;
+  #onClosed: (() => void) | undefined;
+  #sweeper: NodeJS.Timeout | undefined;
+
+  constructor(server: Server) {
+    this.server = server;
+    this.#isHttp = 'setTimeout' in server;
+    server.on('connection', this.#add).on('secureConnection', this.#add);
+    server.on('session', this.#addSession).prependListener('stream', this.#addStream);
+    for (const socket of socketsOf(server)) this.#add(socket);
+  }
+
+  /** Stops accepting, and resolves when all connections have ended or were cut. The server closes after release(). */
+  drain(options: DrainOptions): Promise<void> {
+    this.#drained ??= this.#drain(options);
+    return this.#drained;
+  }
+
+  release(): void {
+    this.#held?.release();
+  }
+
+  /** Ends all connections now. Returns their number, and the names of their requests. */
+  cut(): { readonly count: number; readonly names: readonly string[] } {
+    const sockets = [...this.#sockets];
+    const { responses, streams } = this.#census();
+    for (const stream of streams) stream.end();
+    for (const session of this.#sessions) session.close();
+    // The ends of the streams go out first. The client of another response must see that it is not complete.
+    setImmediate(() => {
+      for (const session of this.#sessions) session.destroy();
+      for (const socket of sockets) socket.destroy();
+      this.server.closeAllConnections?.();
+    });
+    clearInterval(this.#sweeper);
+    const names = [...streams.map(({ name }) => name), ...responses.map(({ req }) => nameOf(req))];
+    return { count: sockets.filter((socket) => !('encrypted' in socket)).length, names };
+  }
+
+  async #drain(options: DrainOptions): Promise<void> {
+    const { server } = this;
+    const closeIdle = server.closeIdleConnections?.bind(server);
+    let isDrained = !server.listening;
+    if (isDrained && this.#sockets.size === 0) return;
+    if (this.#isHttp) {
+      // A listener for 'request' would switch an HTTP/2 server to its compatibility API.
+      if (server.listenerCount('request') > 0) server.prependListener('request', this.#onRequest);
+      for (const socket of this.#sockets) {
+        const response = responseOf(socket);
+        if (response) endKeepAlive(response);
+      }
+      const beganMs = performance.now();
+      const sweep = (): void => this.#sweep(options, performance.now() - beganMs, closeIdle);
+      this.#sweeper = setInterval(sweep, SWEEP_MS).unref();
+    }
+    await new Promise<void>((resolve) => {
+      this.#onClosed = () => isDrained && this.#sockets.size === 0 && resolve();
+      if (isDrained) return;
+      this.#held = new HeldClose(server, () => {
+        isDrained = true;
+        this.#onClosed?.();
+      });
+    });
+    clearInterval(this.#sweeper);
+    server.off('request', this.#onRequest);
+  }
+
+  #sweep(options: DrainOptions, elapsedMs: number, closeIdle: (() => void) | undefined): void {
+    for (const session of this.#sessions) session.close();
+    const { traffic, idle, opaque, responses, streams, http2Requests } = this.#census();
+    for (const one of traffic) one.sweep(SWEEP_MS);
+    const isSilent = (socket: Socket): boolean => this.#trafficOf(socket).silentMs >= IDLE_MS;
+    for (const socket of idle.filter(isSilent)) if (socket.bytesRead === 0 || !closeIdle) socket.destroySoon();
+    // Only Node knows on which connections a request has begun. But it takes a response for done before it is sent.
+    const isSending =
+      responses.some(({ writableEnded }) => writableEnded) || idle.some((one) => one.writableLength > 0);
+    if (elapsedMs >= IDLE_MS && idle.every(isSilent) && opaque.every(isSilent) && !isSending) closeIdle?.();
+
+    const isAwaited = ({ traffic }: Stream): boolean => traffic.isUnanswered && traffic.silentMs < SILENCE_MS;
+    if (elapsedMs >= SILENCE_MS || (idle.length === 0 && !streams.some(isAwaited))) options.onCalm();
+    // Running requests may still write to the streams.
+    if (responses.length + http2Requests > 0) return;
+    const cut = endStreams(streams, options, elapsedMs);
+    if (cut.length > 0) options.onCut(cut);
+  }
+
+  #census(): Census {
+    const census: Census = { traffic: new Set(), idle: [], opaque: [], responses: [], streams: [], http2Requests: 0 };
+    for (const socket of this.#sockets) {
+      const [protocol, response] = [protocolOf(socket), responseOf(socket)];
+      if (this.#ended.has(socket)) continue;
+      const traffic = this.#trafficOf(socket);
+      census.traffic.add(traffic);
+      if (protocol === 'other' && socket.bytesRead > 0) {
+        census.opaque.push(socket);
+        continue;
+      }
+      const stream =
+        protocol === 'upgraded' ? webSocketStream(traffic, socket) : response && responseStream(traffic, response);
+      if (stream) census.streams.push(response ? stream : this.#endedOnce(stream, socket));
+      else if (response) census.responses.push(response);
+      else census.idle.push(socket);
+    }
+    for (const [body, headers] of this.#http2Streams) {
+      const socket = body.session?.socket;
+      if (!socket) continue;
+      const traffic = this.#trafficOf(socket);
+      census.traffic.add(traffic);
+      const stream = http2Stream(traffic, body, headers);
+      if (stream) census.streams.push(stream);
+      else census.http2Requests++;
+    }
+    return census;
+  }
+
+  #endedOnce(stream: Stream, socket: Socket): Stream {
+    return { ...stream, end: () => this.#ended.add(socket) && stream.end() };
+  }
+
+  #trafficOf(socket: Socket): Traffic {
+    const traffic = this.#traffic.get(socket) ?? new Traffic(socket);
+    this.#traffic.set(socket, traffic);
+    return traffic;
+  }
+
+  readonly #onRequest = (request: IncomingMessage, response: ServerResponse): void => {
+    if (request.httpVersionMajor > 1) return;
+    this.#add(request.socket);
+    endKeepAlive(response);
+  };
+
+  readonly #add = (socket: Socket): void => {
+    if (this.#sockets.has(socket) || socket.destroyed) return;
+    this.#sockets.add(socket);
+    if (this.#isHttp) watchUpgrade(socket);
+    socket.once('close', () => {
+      this.#sockets.delete(socket);
+      this.#onClosed?.();
+    });
+  };
+
+  readonly #addSession = (session: Http2Session): void => {
+    if (this.#sessions.has(session)) return;
+    this.#sessions.add(session);
+    session.once('close', () => this.#sessions.delete(session));
+  };
+
+  readonly #addStream = (stream: ServerHttp2Stream, headers: IncomingHttpHeaders): void => {
+    if (stream.session) this.#addSession(stream.session);
+    this.#http2Streams.set(stream, headers);
+    stream.once('close', () => this.#http2Streams.delete(stream));
+  };
+}

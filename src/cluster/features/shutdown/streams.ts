@@ -1,0 +1,98 @@
+// Connections that never finish by themselves: WebSockets and event streams. Their clients reconnect.
+import type { IncomingMessage, ServerResponse } from 'node:http';
+import type { IncomingHttpHeaders, ServerHttp2Stream } from 'node:http2';
+import type { Socket } from 'node:net';
+import { sentHeadOf, type WebSocketLike, webSocketOf } from './internals.ts';
+import type { Traffic } from './traffic.ts';
+
+/** How often a shutdown looks at the connections, ms. */
+export const SWEEP_MS = 25;
+/** A stream ends after this silence, ms. */
+export const SILENCE_MS = 3000;
+/** The time for the closing handshake of a WebSocket, ms. */
+const HANDSHAKE_MS = 1000;
+const GOING_AWAY = 1001;
+const EVENT_STREAM = /^text\/event-stream/i;
+const NAMES_MAX = 5;
+
+/** How long streams may stay open, ms. */
+export interface StreamLimits {
+  readonly webSocketMs: number;
+  readonly eventStreamMs: number;
+}
+
+export interface Stream {
+  readonly name: string;
+  readonly limit: keyof StreamLimits;
+  readonly traffic: Pick<Traffic, 'silentMs' | 'isUnanswered'>;
+  /** True when it is the answer to a request, however long its pauses are. */
+  readonly isAnswer?: boolean;
+  end(): void;
+}
+
+/** Ends the streams that are silent or have reached their limit. Returns the names of the latter. */
+export function endStreams(streams: readonly Stream[], limits: StreamLimits, elapsedMs: number): string[] {
+  return streams.flatMap(({ name, limit, traffic, isAnswer, end }) => {
+    const isSilent = !isAnswer && traffic.silentMs >= (traffic.isUnanswered ? limits[limit] : SILENCE_MS);
+    if (!isSilent && elapsedMs < limits[limit]) return [];
+    end();
+    return isSilent ? [] : name;
+  });
+}
+
+export function webSocketStream(
+  traffic: Stream['traffic'],
+  socket: Socket | undefined,
+  webSocket: WebSocketLike | undefined = socket && webSocketOf(socket),
+): Stream {
+  const end = (): void => {
+    // On a socket of another library, we cannot know where a frame ends.
+    if (webSocket) webSocket.close(GOING_AWAY);
+    else socket?.on('error', () => {}).end();
+    setTimeout(() => socket?.destroy(), HANDSHAKE_MS).unref();
+  };
+  return { name: 'WebSocket', limit: 'webSocketMs', traffic, end };
+}
+
+/** Undefined for an ordinary response, which the client needs whole. */
+export function responseStream(traffic: Stream['traffic'], response: ServerResponse): Stream | undefined {
+  const { req: request } = response;
+  if (response.writableEnded) return undefined;
+  if (isSocketIoPoll(request))
+    return { name: nameOf(request), limit: 'webSocketMs', traffic, end: () => response.destroy() };
+  if (!response.headersSent) return undefined;
+  const type = response.getHeader('content-type') ?? /^content-type: *(.*)/im.exec(sentHeadOf(response))?.[1];
+  return EVENT_STREAM.test(String(type)) ? eventStream(traffic, request, response) : undefined;
+}
+
+export function http2Stream(
+  traffic: Stream['traffic'],
+  stream: ServerHttp2Stream,
+  headers: IncomingHttpHeaders,
+): Stream | undefined {
+  if (stream.writableEnded || !EVENT_STREAM.test(String(stream.sentHeaders?.['content-type']))) return undefined;
+  return eventStream(traffic, { method: headers[':method'], url: headers[':path'] }, stream);
+}
+
+type RequestLine = Pick<IncomingMessage, 'method' | 'url'>;
+
+function eventStream(traffic: Stream['traffic'], request: RequestLine, body: NodeJS.WritableStream): Stream {
+  // It is complete after any event. The program's next write must not crash it.
+  const end = (): void => void body.on('error', () => {}).end();
+  return { name: nameOf(request), limit: 'eventStreamMs', traffic, isAnswer: request.method !== 'GET', end };
+}
+
+function isSocketIoPoll({ method, url = '' }: RequestLine): boolean {
+  return method === 'GET' && /[?&]EIO=\d/.test(url) && /[?&]transport=polling/.test(url) && /[?&]sid=/.test(url);
+}
+
+/** A query may hold a secret. */
+export function nameOf({ method, url }: RequestLine): string {
+  return `${method} ${url?.split('?')[0]}`;
+}
+
+/** For a warning. */
+export function describeConnections(count: number, names: readonly string[]): string {
+  const named = [...new Set(names)].slice(0, NAMES_MAX).join(', ');
+  return `${count} open connection${count === 1 ? '' : 's'}${named && `: ${named}`}`;
+}

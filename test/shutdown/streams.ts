@@ -1,0 +1,157 @@
+// Connections that never finish by themselves: event streams and WebSockets.
+import https from 'node:https';
+import { text } from 'node:stream/consumers';
+import { CLIENT_TLS, ON_SIGNALS, OWN_HANDLER, SERVER_TLS } from './connections.ts';
+import { clean, type Row } from './scene.ts';
+
+const EVENTS = "response.writeHead(200, { 'content-type': 'text/event-stream' }).write('x')";
+const ENDLESS = `
+  const server = await listen(http.createServer(({ url }, response) =>
+    response.writeHead(200, { 'content-type': url === '/file' ? 'text/plain' : 'text/event-stream' }).write('x')));`;
+const WS = "const { WebSocketServer } = (await load('ws')).default;";
+/** Answers each message `ms` after the signal. */
+const answerAfter = (ms) =>
+  `sockets.on('connection', (socket) => socket.on('message', () => (log('busy'), signalled.then(() => sleep(${ms})).then(() => socket.send('answer')))));`;
+
+export const readStream =
+  (options = {}) =>
+  async (scene) => {
+    const body = text(await scene.request('/events?token=1', options));
+    return Promise.all([body.then((all) => [...new Set(all)].join('')), scene.ending()]);
+  };
+
+async function readBoth(scene) {
+  const responses = [await scene.request('/events?token=1'), await scene.request('/file')];
+  return Promise.all([...responses.map((response) => text(response).catch(({ code }) => code)), scene.ending()]);
+}
+
+async function askTen(scene) {
+  const clients = await Promise.all(Array.from({ length: 10 }, () => scene.webSocket()));
+  for (const client of clients) client.send('question');
+  await scene.until('busy\n'.repeat(10));
+  const [ending, ...results] = await Promise.all([scene.ending(), ...clients.map(({ closed }) => closed)]);
+  return [[...new Set(results.map(String))], ending];
+}
+
+const stayOpen = async (scene, ...how) => Promise.all([(await scene.webSocket(...how)).closed, scene.ending()]);
+
+export const STREAM_ROWS: Row[] = [
+  {
+    name: 'at the deadline an event stream ends, a download breaks, and the next entries run in turn',
+    program: `${ENDLESS} cluster.shutdownOnSignals({ close: [server, () => pool.query(100).then(log), pool.end] });`,
+    observe: readBoth,
+    expected: [
+      'x',
+      'ECONNRESET',
+      clean(
+        'warning: close[0] is given up after 10000 ms, with 2 open connections: GET /events, GET /file',
+        'row',
+        'pool ended',
+        'hearsay: shutdown: close[0] has not finished within 10000 ms',
+      ),
+    ],
+  },
+  {
+    name: 'an event stream that never falls silent is ended before the deadline, and named',
+    program: `
+      const server = await listen(http.createServer((_, response) => (${EVENTS}, setInterval(() => response.write('x'), 50))));
+      ${ON_SIGNALS}`,
+    observe: readStream(),
+    expected: ['x', clean('warning: close[0] cuts off 1 open connection: GET /events')],
+  },
+  {
+    name: 'after `timeoutMs` the responses end, and the other entries are started in order and named',
+    program: `${ENDLESS}
+      cluster.shutdownOnSignals({ close: [server, { close: (_done) => log('second') }, pool.end], timeoutMs: 500 });`,
+    observe: readBoth,
+    expected: [
+      'x',
+      'ECONNRESET',
+      clean(
+        'warning: close[0] is given up after 500 ms, with 2 open connections: GET /events, GET /file',
+        'second',
+        'warning: close[1] is started but not awaited, because the time is up',
+        'pool ended',
+        'warning: close[2] is started but not awaited, because the time is up',
+        'hearsay: shutdown: close[0] has not finished within 500 ms',
+      ),
+    ],
+  },
+  {
+    name: 'a silent event stream does not cost the deadline',
+    program: `const server = await listen(http.createServer((_, response) => ${EVENTS})); ${ON_SIGNALS}`,
+    observe: readStream(),
+    expected: ['x', clean()],
+  },
+  ...[
+    ['GET', 1500],
+    ['POST', 4000],
+  ].map(([method, ms]) => ({
+    name: `the event stream of a ${method} that ends after a pause of ${ms} ms is complete`,
+    program: `
+      const server = await listen(http.createServer((_, response) => (${EVENTS}, signalled.then(() => sleep(${ms})).then(() => response.end('y')))));
+      ${ON_SIGNALS}`,
+    observe: readStream({ method }),
+    expected: ['xy', clean()],
+  })),
+  {
+    name: 'a running request still writes to a silent event stream',
+    program: `
+      let events;
+      const server = await listen(http.createServer(async ({ url }, response) => {
+        if (url !== '/') return void (events = response, ${EVENTS});
+        await (log('busy'), signalled.then(() => sleep(4000)));
+        events.write('y');
+        response.end();
+      }));
+      ${ON_SIGNALS}`,
+    async observe(scene) {
+      void scene.body();
+      await scene.until('busy');
+      return readStream()(scene);
+    },
+    expected: ['xy', clean()],
+  },
+  ...[
+    ['close: server', 4000, ON_SIGNALS],
+    ['an unwatched server', 2000, OWN_HANDLER],
+    ['close: [sockets, server]', 2000, 'cluster.shutdownOnSignals({ close: [sockets, server] });'],
+  ].map(([name, ms, end]) => ({
+    name: `ten WebSockets get an answer that takes ${ms} ms, and then 1001: ${name}`,
+    program: `${WS}
+      const server = await listen(http.createServer());
+      const sockets = new WebSocketServer({ server });
+      ${answerAfter(ms)} ${end}`,
+    observe: askTen,
+    expected: [['answer,1001'], clean()],
+  })),
+  {
+    name: 'an idle WebSocket over TLS gets 1001, and does not cost the deadline',
+    program: `${WS}
+      const server = await listen((await import('node:https')).createServer(${SERVER_TLS}));
+      new WebSocketServer({ server });
+      ${ON_SIGNALS}`,
+    observe: (scene) => stayOpen(scene, 'wss', { agent: new https.Agent(CLIENT_TLS) }),
+    expected: [[1001], clean()],
+  },
+  {
+    name: 'a WebSocket that never falls silent leaves time for the later entries',
+    program: `${WS}
+      const server = await listen(http.createServer());
+      new WebSocketServer({ server }).on('connection', (socket) => setInterval(() => socket.send('tick'), 50));
+      cluster.shutdownOnSignals({ close: [server, () => pool.query(10).then(log), pool.end], timeoutMs: 9000 });`,
+    observe: stayOpen,
+    expected: [['tick', 1001], clean('warning: close[0] cuts off 1 open connection: WebSocket', 'row', 'pool ended')],
+  },
+  {
+    name: 'without the mark of `ws` on its socket, a WebSocket is answered and then closed',
+    program: `${WS}
+      const server = await listen(http.createServer());
+      const sockets = new WebSocketServer({ server });
+      const { getOwnPropertySymbols } = Object;
+      Object.getOwnPropertySymbols = (one) => getOwnPropertySymbols(one).filter(({ description }) => description !== 'websocket');
+      ${answerAfter(500)} ${ON_SIGNALS}`,
+    observe: askTen,
+    expected: [['answer,1006'], clean()],
+  },
+];
