@@ -29,4 +29,16 @@ export const ACCEPTED: readonly Accepted[] = [
     reason:
       'A burst starts 250 ms later, to protect a shared service. Here the second crash then hits its retries, which take turns.',
   },
+  {
+    observation: 'ms: shutdown()',
+    cases: /returns a job of a queue, shutdown/,
+    atMost: 6000,
+    reason: 'Its backlog gets 2.5 s before the pool ends, in which 125 more jobs succeed (shutdown-2).',
+  },
+  {
+    observation: 'warning: HEARSAY_SHUTDOWN',
+    cases: /returns a job of a queue, shutdown/,
+    atMost: 2,
+    reason: 'The jobs that fail after the pool has ended are a warning, and no unhandled rejection.',
+  },
 ];

@@ -31,7 +31,7 @@ export class World {
   readonly #seen = new Set<string>();
   /** The messages that are on their way, by their id and receiver. */
   readonly #owed = new Map<string, readonly [kind: string, receiver: string]>();
-  readonly #calls = new Set<{ readonly what: string; readonly member: string }>();
+  readonly #calls = new Set<{ readonly what: string; readonly member: string; readonly beganMs: number }>();
   readonly #crashed = new Set<string>();
   readonly #busyUntilMs = new Map<string, number>();
   #beganMs = Number.POSITIVE_INFINITY;
@@ -134,17 +134,21 @@ export class World {
 
   /** Observes the time and the outcome of a member's call. */
   async timed(what: string, { name }: Cluster, call: Promise<unknown>): Promise<void> {
-    const [entry, beganMs] = [{ what, member: name }, this.sim.nowMs];
+    const entry = { what, member: name, beganMs: this.sim.nowMs };
     this.#calls.add(entry);
     await call.catch(({ code }) => this.count(`error: ${what} ${code}`));
     this.#calls.delete(entry);
-    this.worst(`ms: ${what}`, this.sim.nowMs - beganMs);
+    this.worst(`ms: ${what}`, this.sim.nowMs - entry.beganMs);
   }
 
   /** Counts what is still open. */
   finish(): void {
     for (const [kind, receiver] of this.#owed.values())
       this.count(`missing: ${kind}${this.ended.has(receiver) ? ' at a member that ends' : ''}`);
-    for (const { what, member } of this.#calls) if (!this.#crashed.has(member)) this.count(`never settles: ${what}`);
+    for (const { what, member, beganMs } of this.#calls) {
+      if (this.#crashed.has(member)) continue;
+      this.count(`never settles: ${what}`);
+      this.worst(`ms: ${what}`, this.sim.nowMs - beganMs);
+    }
   }
 }
