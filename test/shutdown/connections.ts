@@ -175,6 +175,19 @@ export const CONNECTION_ROWS: Row[] = [
     expected: ['late', clean('pool ended')],
   },
   {
+    name: "a TCP server's own close() ends its clients",
+    program: `
+      let client;
+      const server = await listen((await import('node:net')).createServer((socket) => ((client = socket), log('busy'))));
+      cluster.shutdownOnSignals({ close: [{ server, close: (done) => (client.end('bye'), server.close(done)) }, pool.end] });`,
+    async observe(scene) {
+      const answer = text(await scene.connect());
+      await scene.until('busy');
+      return Promise.all([answer, scene.ending()]);
+    },
+    expected: ['bye', clean('pool ended')],
+  },
+  {
     name: 'a synchronous close() is not waited for, and one that takes its callback indirectly is',
     program: `
       const server = await listen(http.createServer());

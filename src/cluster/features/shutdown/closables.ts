@@ -59,11 +59,14 @@ export class Entry {
       onCalm: () => closesServerFirst && void this.#begin(),
     };
     if (this.#clients) return this.#clients.drain(options, this.#begin());
-    const [{ server }] = this.#servers as [ServerConnections];
+    const [{ server, isHttp }] = this.#servers as [ServerConnections];
     const addresses = server.listening ? ((closable as Framework).addresses?.().length ?? 0) : 0;
     this.#servers.push(...twinsOf(server).map(connectionsOf));
     if (addresses > this.#servers.length) warn('cuts off the connections on its further addresses; give it one `host`');
-    await Promise.all(this.#servers.map((one) => one.drain(options)));
+    const drained = this.#servers.map((one) => one.drain(options));
+    // Of another protocol, only the entry knows how its connections end.
+    if (!isHttp) void this.#begin();
+    await Promise.all(drained);
   }
 
   close(): Promise<void> {

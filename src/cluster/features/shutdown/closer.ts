@@ -75,15 +75,14 @@ export class Closer {
       return false;
     }
     this.#sharedMs = this.#sharedMs === undefined ? ENTRY_MS : 0;
-    if (this.#givenUp.has(entry)) {
-      if (leftMs === 0) return true;
-    } else this.#givenUp.add(entry);
+    if (leftMs === 0 && this.#givenUp.has(entry)) return true;
     const limitMs = this.#timeoutMs ?? ENTRY_MS;
     const cut = entry.isServer ? `, with ${entry.cut()}` : '';
     const what = leftMs > 0 ? `is given up after ${limitMs} ms` : 'is started but not awaited, because the time is up';
     this.#warn(entry, what + cut);
-    if (this.#givenUp.size === 1 && leftMs > 0)
+    if (this.#givenUp.size === 0)
       onError(new HearsayError('ERR_TIMEOUT', `shutdown: ${entry.name} has not finished within ${limitMs} ms`));
+    this.#givenUp.add(entry);
     return true;
   }
 

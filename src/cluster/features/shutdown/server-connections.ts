@@ -44,7 +44,7 @@ interface Census {
 /** Ends the connections of a server, each as soon as that loses no work. Until then, HTTP/1 requests cost nothing. */
 export class ServerConnections {
   readonly server: Server & Partial<Pick<HttpServer, 'closeIdleConnections' | 'closeAllConnections'>>;
-  readonly #isHttp: boolean;
+  readonly isHttp: boolean;
   /** With TLS, a connection is here twice: as its TCP socket, and as the socket above that. */
   readonly #sockets = new Set<Socket>();
   readonly #sessions = new Set<Http2Session>();
@@ -58,7 +58,7 @@ export class ServerConnections {
 
   constructor(server: Server) {
     this.server = server;
-    this.#isHttp = 'setTimeout' in server;
+    this.isHttp = 'setTimeout' in server;
     server.on('connection', this.#add).on('secureConnection', this.#add);
     server.on('session', this.#addSession).prependListener('stream', this.#addStream);
     for (const socket of socketsOf(server)) this.#add(socket);
@@ -96,7 +96,7 @@ export class ServerConnections {
     const closeIdle = server.closeIdleConnections?.bind(server);
     let isDrained = !server.listening;
     if (isDrained && this.#sockets.size === 0) return;
-    if (this.#isHttp) {
+    if (this.isHttp) {
       // A listener for 'request' would switch an HTTP/2 server to its compatibility API.
       if (server.listenerCount('request') > 0) server.prependListener('request', this.#onRequest);
       for (const socket of this.#sockets) {
@@ -186,7 +186,7 @@ export class ServerConnections {
   readonly #add = (socket: Socket): void => {
     if (this.#sockets.has(socket) || socket.destroyed) return;
     this.#sockets.add(socket);
-    if (this.#isHttp) watchUpgrade(socket);
+    if (this.isHttp) watchUpgrade(socket);
     socket.once('close', () => {
       this.#sockets.delete(socket);
       this.#onClosed?.();
