@@ -1,32 +1,40 @@
 import { HearsayError } from '../util/errors.ts';
+import type { Directory } from './directory.ts';
 import type { Instance } from './types.ts';
 
 interface RunningCall {
   readonly controller: AbortController;
   readonly instance: Instance<unknown>;
-  /**
-   * A member that has an instance at the address that the call goes to. When this member dies, the call is aborted,
-   * unless another member has an instance of the service at the same address.
-   */
+  /** Whether the caller has a usable instance to turn to. */
+  readonly hasAlternative: () => boolean;
+  /** A member that has an instance at the address that the call goes to. The call is aborted when none is left. */
   member: string;
 }
 
+/** The abort signal of one call. Call `release` when the call has ended. */
+export interface CallWatch {
+  readonly controller: AbortController;
+  readonly release: () => void;
+}
+
+type Members = Pick<Directory, 'memberAt' | 'memberHealth'>;
+
 /**
  * The abort signals of running calls. A call is aborted when the last member that offers its address has died:
- * workers of node:cluster share a port, and any of them may have accepted the connection.
+ * workers of node:cluster share a port, and any of them may have accepted the connection. A call into a lost zone is
+ * aborted only if there is a better instance, because the zone may still answer.
  */
 export class CallSignals {
   readonly #byMember = new Map<string, Set<RunningCall>>();
-  readonly #memberAt: (instance: Instance<unknown>) => string | undefined;
+  readonly #members: Members;
 
-  /** `memberAt` returns the name of a member that still offers an instance's address, or undefined when none does. */
-  constructor(memberAt: (instance: Instance<unknown>) => string | undefined) {
-    this.#memberAt = memberAt;
+  constructor(members: Members) {
+    this.#members = members;
   }
 
-  /** Creates and tracks the AbortController for a call to `instance`. Call `release` when the call has ended. */
-  open(instance: Instance<unknown>): { readonly controller: AbortController; readonly release: () => void } {
-    const call = { controller: new AbortController(), instance, member: instance.member };
+  /** Creates and tracks the AbortController for a call to `instance`. */
+  open(instance: Instance<unknown>, hasAlternative: () => boolean): CallWatch {
+    const call = { controller: new AbortController(), instance, hasAlternative, member: instance.member };
     this.#watch(call);
     return {
       controller: call.controller,
@@ -37,24 +45,32 @@ export class CallSignals {
     };
   }
 
-  /**
-   * Aborts the calls to a member's instances, except where another member offers the same address. Called when the
-   * member was declared dead and its instances are no longer offered.
-   */
-  abort(member: string): void {
+  /** Decides anew about the calls to a member's instances. Called when they are no longer offered. */
+  review(member: string): void {
     const calls = this.#byMember.get(member) ?? [];
     this.#byMember.delete(member);
     for (const call of calls) this.#watch(call);
   }
 
-  #watch(call: RunningCall): void {
-    const member = this.#memberAt(call.instance);
-    if (member === undefined) {
-      const message = `the member ${JSON.stringify(call.instance.member)} of this instance is dead`;
-      call.controller.abort(new HearsayError('ERR_SERVICE_UNAVAILABLE', message));
-      return;
-    }
-    call.member = member;
-    this.#byMember.set(member, (this.#byMember.get(member) ?? new Set()).add(call));
+  /** Decides anew about the calls into lost zones. */
+  reviewLost(): void {
+    for (const member of [...this.#byMember.keys()])
+      if (this.#members.memberHealth(member) === 'lost') this.review(member);
   }
+
+  #watch(call: RunningCall): void {
+    const member = this.#members.memberAt(call.instance);
+    if (member === undefined) abort(call, 'is dead');
+    else if (this.#members.memberHealth(member) === 'lost' && call.hasAlternative())
+      abort(call, 'is in an unreachable zone');
+    else {
+      call.member = member;
+      this.#byMember.set(member, (this.#byMember.get(member) ?? new Set()).add(call));
+    }
+  }
+}
+
+function abort({ controller, instance }: RunningCall, why: string): void {
+  const message = `the member ${JSON.stringify(instance.member)} of this instance ${why}`;
+  controller.abort(new HearsayError('ERR_SERVICE_UNAVAILABLE', message));
 }

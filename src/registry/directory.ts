@@ -1,6 +1,7 @@
 import { type Address, socketHost } from '../util/address.ts';
 import { assert } from '../util/assert.ts';
 import { STATUS, type Status } from '../wire/constants.ts';
+import { healthOf, type MemberHealth } from './health.ts';
 import { InstanceList } from './instance-list.ts';
 import { decodeRecord, INSTANCES_MAX, type ServiceRecord, worse } from './record.ts';
 import type { Instance } from './types.ts';
@@ -33,6 +34,8 @@ interface Owner {
    * when the cluster is overloaded, and decoding the tags of all members each time would add to that load.
    */
   zone: string | undefined;
+  /** True once the member's present stall has lasted (see Stalls). */
+  isStalled: boolean;
   /**
    * The member's entries. Each change replaces this array instead of mutating it, because V8 keeps spare capacity for
    * 16 more elements in an array that has grown.
@@ -89,7 +92,7 @@ export class Directory {
   }
 
   get allNames(): string[] {
-    return [...this.#services.keys()].filter((name) => this.all(name).length > 0).sort();
+    return [...this.#services.keys()].filter((name) => this.listed(name).length > 0).sort();
   }
 
   /** Applies a record that a member has written. An undefined `value` means that it has deleted the record. */
@@ -109,6 +112,15 @@ export class Directory {
     const owner = this.#owner(member.name);
     owner.member = member;
     owner.zone = undefined;
+    owner.isStalled &&= member.stalled;
+    this.#touchOwner(owner);
+  }
+
+  /** Records that a member's stall has lasted. It holds until setMember() shows the end of the stall. */
+  setStalled(name: string): void {
+    const owner = this.#owners.get(name);
+    if (!owner?.member) return;
+    owner.isStalled = true;
     this.#touchOwner(owner);
   }
 
@@ -117,22 +129,31 @@ export class Directory {
     const owner = this.#owners.get(name);
     if (!owner?.member) return;
     owner.member = undefined;
+    owner.isStalled = false;
     this.#forgetIfEmpty(owner);
     this.#touchOwner(owner);
   }
 
-  /** True while the instances of this member are offered. */
-  hasMember(name: string): boolean {
-    return this.#owners.get(name)?.member !== undefined;
+  get hasLostZones(): boolean {
+    return this.#lostZones.size > 0;
+  }
+
+  /** The health of a member; 'gone' when its instances are not offered. */
+  memberHealth(name: string): MemberHealth | 'gone' {
+    const owner = this.#owners.get(name);
+    return owner?.member ? this.#healthOf(owner) : 'gone';
   }
 
   /**
    * Returns the name of a member that offers this service at the instance's host and port. It prefers the instance's
-   * own member, and looks for another only if that member is gone.
+   * own member, and looks for another only if that member is gone or lost.
    */
   memberAt({ name, member, host, port }: Instance<unknown>): string | undefined {
-    if (this.hasMember(member)) return member;
-    return this.all(name).find((other) => other.port === port && other.host === host)?.member;
+    const health = this.memberHealth(member);
+    if (health !== 'gone' && health !== 'lost') return member;
+    const others = this.listed(name).filter((other) => other.port === port && other.host === host);
+    const reachable = others.find((other) => this.memberHealth(other.member) !== 'lost');
+    return reachable?.member ?? (health === 'lost' ? member : others[0]?.member);
   }
 
   /** Records that a zone has become unreachable, or reachable again. */
@@ -156,20 +177,22 @@ export class Directory {
     if (!service) return NONE;
     const known = service.lists.get(tag);
     if (known) return known;
-    const list =
-      tag === undefined
-        ? this.#instancesOf(service).offered()
-        : this.list(name, undefined).filter(({ tags }) => tags.includes(tag));
+    const list = this.#instancesOf(service).offered(tag);
     // Limit the cache, which has one list per tag. Otherwise asking for many different tags would fill the memory.
     if (service.lists.size >= LISTS_MAX) service.lists.clear();
     service.lists.set(tag, Object.freeze(list));
     return list;
   }
 
-  /** Instances of live members, whatever their status. */
-  all(name: string): Instance[] {
+  /** Instances of live members, whatever their health. Returns the same array until something changes. */
+  listed(name: string): readonly Instance[] {
     const service = this.#services.get(name);
-    return service ? this.#instancesOf(service).all() : [];
+    return service ? this.#instancesOf(service).all : NONE;
+  }
+
+  /** A copy of listed(). */
+  all(name: string): Instance[] {
+    return this.listed(name).slice();
   }
 
   /** Returns the service names whose lower-case form is `lowerCase`. */
@@ -198,7 +221,7 @@ export class Directory {
       const { member } = owner;
       if (entry.instance) removed.push(entry.instance);
       const isListed = record && member && !isOfOtherBoot(record, member);
-      entry.instance = isListed ? toInstance(`${owner.name}/${key}`, record, member, this.#isStale(owner)) : undefined;
+      entry.instance = isListed ? toInstance(`${owner.name}/${key}`, record, member, this.#healthOf(owner)) : undefined;
       if (entry.instance) added.push(entry.instance);
     }
     changed.clear();
@@ -206,9 +229,9 @@ export class Directory {
     return instances;
   }
 
-  #isStale(owner: Owner): boolean {
-    if (owner.member?.status === STATUS.dead) return true;
-    return this.#lostZones.size > 0 && this.#lostZones.has(this.#zoneOf(owner));
+  #healthOf(owner: Owner): MemberHealth {
+    if (this.hasLostZones && this.#lostZones.has(this.#zoneOf(owner))) return 'lost';
+    return owner.isStalled ? 'stalled' : 'alive';
   }
 
   #zoneOf(owner: Owner): string {
@@ -220,7 +243,7 @@ export class Directory {
   #owner(name: string): Owner {
     let owner = this.#owners.get(name);
     if (owner === undefined) {
-      owner = { name, member: undefined, zone: undefined, entries: NO_ENTRIES };
+      owner = { name, member: undefined, zone: undefined, isStalled: false, entries: NO_ENTRIES };
       this.#owners.set(name, owner);
     }
     return owner;
@@ -294,8 +317,10 @@ function toInstance(
   id: string,
   record: ServiceRecord,
   { name, address, status, stalled }: RegistryMember,
-  isStale: boolean,
+  memberHealth: MemberHealth,
 ): Instance {
+  // A dead member has instances only while it is kept during a mass loss.
+  const isStale = memberHealth === 'lost' || status === STATUS.dead;
   return Object.freeze({
     id,
     name: record.name,
@@ -309,5 +334,6 @@ function toInstance(
     weight: record.weight,
     since: record.since,
     isStale,
+    health: healthOf(record.status, memberHealth),
   });
 }

@@ -1,11 +1,11 @@
 import type { Directory } from './directory.ts';
 import type { Instance } from './types.ts';
-import type { Call, Upstream } from './upstream.ts';
+import type { InstanceSource, Upstream } from './upstream.ts';
 
 /** Names with this ending are services: `web.service.hearsay`. */
 export const SERVICE_SUFFIX = '.service.hearsay';
 
-type Open = (name: string, tag: string | undefined, instances: () => readonly Instance[]) => Upstream<unknown>;
+type Open = (name: string, tag: string | undefined, source: InstanceSource<unknown>) => Upstream<unknown>;
 
 /**
  * Resolves host names such as `web.service.hearsay` to an Upstream, which balances calls over a service's instances. As
@@ -22,13 +22,14 @@ export class HostNames {
     this.#open = open;
   }
 
-  /** Chooses an instance for a host name. Throws ERR_SERVICE_UNAVAILABLE. */
-  pick(hostname: string): { readonly call: Call<unknown>; readonly upstream: Upstream<unknown> } {
-    const upstream = this.#upstreams.get(hostname) ?? this.#upstreamOf(hostname);
-    const call = upstream.pick();
-    // Cache the upstream only after a successful pick, so that names of services that do not exist take no memory.
-    this.#upstreams.set(hostname, upstream);
-    return { call, upstream };
+  /** Returns the load balancer for a host name. Its methods throw ERR_SERVICE_UNAVAILABLE if there is no instance. */
+  upstream(hostname: string): Upstream<unknown> {
+    const known = this.#upstreams.get(hostname);
+    if (known) return known;
+    const upstream = this.#upstreamOf(hostname);
+    // Names of services that do not exist must take no memory.
+    if (upstream.candidates().length > 0) this.#upstreams.set(hostname, upstream);
+    return upstream;
   }
 
   /** `v2.web.service.hearsay` means instances of `web` with the tag `v2`, unless `v2.web` is a service. */
@@ -37,15 +38,16 @@ export class HostNames {
     const labels = hostname.slice(0, -SERVICE_SUFFIX.length).toLowerCase();
     const dot = directory.spellingsOf(labels).length > 0 ? -1 : labels.lastIndexOf('.');
     const [name, tag] = [labels.slice(dot + 1), dot < 0 ? undefined : labels.slice(0, dot)];
-    const hasTag = ({ tags }: Instance): boolean => tag === undefined || tags.some((one) => one.toLowerCase() === tag);
+    const hasTag = ({ tags }: Instance<unknown>): boolean => tags.some((one) => one.toLowerCase() === tag);
     let sources: (readonly Instance[])[] = [];
     let instances: readonly Instance[] = [];
-    // Cache the filtered list, because an Upstream expects the same array object until the instances change.
-    return this.#open(name, tag, () => {
-      const lists = directory.spellingsOf(name).map((spelling) => directory.list(spelling, undefined));
+    // Cache the joined list, because an Upstream expects the same array object until the instances change.
+    const all = (): readonly Instance[] => {
+      const lists = directory.spellingsOf(name).map((spelling) => directory.listed(spelling));
       if (lists.length !== sources.length || lists.some((list, i) => list !== sources[i]))
-        [sources, instances] = [lists, lists.flat().filter(hasTag)];
+        [sources, instances] = [lists, lists.length === 1 ? (lists[0] ?? []) : lists.flat()];
       return instances;
-    });
+    };
+    return this.#open(name, tag, { all, isWanted: tag === undefined ? undefined : hasTag });
   }
 }

@@ -1,3 +1,4 @@
+import { addressOf, noteDistinct, withoutDoubles } from './doubles.ts';
 import type { Instance } from './types.ts';
 
 /** The instances of one service, sorted by id. update() merges changes in without sorting the whole list again. */
@@ -9,17 +10,19 @@ export class InstanceList {
   /** How many instances are draining at each address. */
   readonly #drainingAt = new Map<string, number>();
 
-  /** Returns a new array of all instances, whatever their status. */
-  all(): Instance[] {
-    return this.#all.slice();
+  /** All instances, whatever their health. It is the same array until update(). */
+  get all(): readonly Instance[] {
+    return this.#all;
   }
 
   /**
-   * Returns a new array of the instances that accept calls. An address that several members offer appears only once.
+   * Returns a new array of the instances in rotation, with this tag if one is given. An address that several members
+   * offer appears only once.
    */
-  offered(): Instance[] {
-    const accepting = this.#accepting === this.#all.length ? this.all() : this.#all.filter(accepts);
-    return this.#atAddress.size === accepting.length ? accepting : withoutDoubles(accepting);
+  offered(tag: string | undefined): readonly Instance[] {
+    const all = this.#all;
+    const accepting = this.#accepting === all.length ? all.slice() : all.filter(accepts);
+    return withoutDoubles(tag === undefined ? accepting : accepting.filter(({ tags }) => tags.includes(tag)), all);
   }
 
   isPortDraining(instance: Instance<unknown>): boolean {
@@ -47,6 +50,7 @@ export class InstanceList {
     }
     keepUpTo(old.length);
     this.#all = next;
+    if (this.#atAddress.size === this.#accepting) noteDistinct(next);
   }
 
   #count(instance: Instance, by: 1 | -1): void {
@@ -63,12 +67,8 @@ function addTo(counts: Map<string, number>, key: string, by: number): void {
   else counts.set(key, count);
 }
 
-function accepts({ status }: Instance): boolean {
-  return status !== 'critical' && status !== 'draining';
-}
-
-function addressOf({ host, port }: Instance<unknown>): string {
-  return `${port} ${host}`;
+function accepts({ health }: Instance): boolean {
+  return health !== 'critical';
 }
 
 /** Index of the first instance whose id is not below this one. */
@@ -80,17 +80,4 @@ function placeOf(sorted: readonly Instance[], id: string): number {
     else high = middle;
   }
   return low;
-}
-
-/**
- * Removes instances with a duplicate address. Two members can have the same address when a process has restarted under
- * another name, and the old member is not yet declared dead. The instance that was registered last is kept.
- */
-function withoutDoubles(sorted: readonly Instance[]): Instance[] {
-  const addresses = sorted.map(addressOf);
-  const latest = new Map<string | undefined, Instance>();
-  sorted.forEach((instance, i) => {
-    if ((latest.get(addresses[i])?.since ?? 0) <= instance.since) latest.set(addresses[i], instance);
-  });
-  return sorted.filter(({ member }, i) => latest.get(addresses[i])?.member === member);
 }

@@ -2,6 +2,14 @@ import { lookup as lookupAddress } from 'node:dns';
 import { isIPv6 } from 'node:net';
 import { type HostNames, SERVICE_SUFFIX } from './host-names.ts';
 
+/**
+ * How long undici may reuse an answer, ms. It is far below the time that drain() waits. It cannot be 0, because undici
+ * fails a request whose records expire before it has read them.
+ */
+const TTL_MS = 250;
+/** The number of picks in an answer. undici takes them in turns, so repeated instances carry the weights. */
+const RECORDS = 64;
+
 interface LookupRecord {
   readonly address: string;
   readonly family: number;
@@ -25,10 +33,11 @@ export function makeLookup(hosts: HostNames): Lookup {
       return;
     }
     try {
-      const { call } = hosts.pick(hostname);
-      call.ok();
-      const { host, port } = call.instance;
-      callback(null, [{ address: host, family: isIPv6(host) ? 6 : 4, port, ttl: 0 }]);
+      const picks = hosts.upstream(hostname).sample(RECORDS);
+      callback(
+        null,
+        picks.map(({ host, port }) => ({ address: host, family: isIPv6(host) ? 6 : 4, port, ttl: TTL_MS })),
+      );
     } catch (error) {
       callback(error as Error, []);
     }

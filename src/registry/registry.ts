@@ -10,6 +10,7 @@ import { Directory, type RegistryMember } from './directory.ts';
 import { Distances } from './distances.ts';
 import type { Fetch } from './fetch/global-fetch.ts';
 import { ServiceFetch } from './fetch/service-fetch.ts';
+import type { MemberHealth } from './health.ts';
 import { HostNames } from './host-names.ts';
 import { type Lookup, makeLookup } from './lookup.ts';
 import { MassLossGuard, type MassLossOptions } from './mass-loss.ts';
@@ -17,8 +18,9 @@ import type { InstanceFilter, RegistryPort, ZonedPort } from './port.ts';
 import { checkName, INSTANCES_MAX, type ServiceRecord } from './record.ts';
 import { type Announcement, Registration, type ServiceOptions, toAnnounced, toRecord } from './registration.ts';
 import { RemoteZones } from './remote-zones.ts';
+import { Stalls } from './stalls.ts';
 import type { Instance, InstanceChange, Services, ServicesOf } from './types.ts';
-import { Upstream, type UpstreamOptions } from './upstream.ts';
+import { checkSpillBelow, type InstanceSource, Upstream, type UpstreamOptions } from './upstream.ts';
 
 /** Options of `cluster.registry()`. */
 export interface RegistryOptions {
@@ -27,6 +29,8 @@ export interface RegistryOptions {
    * (docs/edge-cases.md). false turns this detection off.
    */
   readonly massLoss?: MassLossOptions | false | undefined;
+  /** The `spillBelow` of fetch() and `lookup`, and the default for upstream(). Default 0, which turns it off. */
+  readonly spillBelow?: number | undefined;
 }
 
 const FILTER = { tag: AS_IS, near: BOOLEAN };
@@ -56,18 +60,23 @@ export class Registry<S extends ServicesOf<S> = Services> {
   readonly #directory: Directory;
   readonly #distances: Distances;
   readonly #guard: MassLossGuard | undefined;
-  readonly #signals = new CallSignals((instance) => this.#directory.memberAt(instance));
+  readonly #signals: CallSignals;
+  readonly #stalls: Stalls;
+  readonly #spillBelow: number;
   readonly #own = new Map<string, Registration>();
   /** Callbacks that wait for a change, by service. */
   readonly #waiting = new Map<string, Set<() => void>>();
   readonly #dirty = new Set<string>();
   readonly #followers = new Set<(name: string) => void>();
   readonly #fetcher: ServiceFetch;
+  #isReviewDue = false;
   #isEnded = false;
 
   /** @internal Created by Cluster.registry(). */
   constructor(host: RegistryPort, options: RegistryOptions = {}) {
-    const { massLoss = {} } = readOptions('registry()', options, { massLoss: BOOLEAN });
+    const forms = { massLoss: BOOLEAN, spillBelow: NUMBER };
+    const { massLoss = {}, spillBelow = 0 } = readOptions('registry()', options, forms);
+    this.#spillBelow = checkSpillBelow(spillBelow);
     this.#host = {
       ...host,
       remoteMembers: () => {
@@ -76,9 +85,11 @@ export class Registry<S extends ServicesOf<S> = Services> {
       },
     };
     this.#directory = new Directory((name) => this.#touched(name), host.zoneOf);
+    this.#signals = new CallSignals(this.#directory);
+    this.#stalls = new Stalls(host.clock, (member) => this.#directory.setStalled(member));
     this.#distances = new Distances(host);
     const isPortDraining = (instance: Instance<unknown>): boolean => this.#directory.isPortDraining(instance);
-    this.#fetcher = new ServiceFetch(this.#hostNames('two-choices'), this.#signals, isPortDraining);
+    this.#fetcher = new ServiceFetch(this.#hostNames('two-choices'), isPortDraining);
     this.lookup = makeLookup(this.#hostNames('round-robin'));
     this.#guard = massLoss ? this.#makeGuard(massLoss) : undefined;
     for (const member of host.members()) this.onMemberChange(member);
@@ -171,6 +182,19 @@ export class Registry<S extends ServicesOf<S> = Services> {
   }
 
   /**
+   * @internal For the agent: all instances of a service, whatever their health, as the input of choose(). Returns the
+   * same array until something changes.
+   */
+  listed(name: string): readonly Instance[] {
+    return this.#directory.listed(name);
+  }
+
+  /** @internal For the agent: the part that a member has in the health of its instances. */
+  memberHealth(member: string): MemberHealth | 'gone' {
+    return this.#directory.memberHealth(member);
+  }
+
+  /**
    * Asks the member that runs an instance for its problem: the reason from its program, and why its last
    * check failed. Resolves with '' when there is none. Rejects with ERR_TIMEOUT when the member does not
    * answer.
@@ -250,8 +274,14 @@ export class Registry<S extends ServicesOf<S> = Services> {
   /** Returns a load balancer for a service. It chooses an instance for each call, and avoids those that failed. */
   upstream<N extends keyof S & string>(name: N, options: UpstreamOptions = {}): Upstream<S[N]> {
     const { tag } = options;
-    const instances = () => this.#directory.list(name, tag) as readonly Instance<S[N]>[];
-    return new Upstream(checkName(name), options, this.#host, this.#distances, instances, this.#signals);
+    const all = () => this.#directory.listed(name) as readonly Instance<S[N]>[];
+    const isWanted = tag === undefined ? undefined : ({ tags }: Instance<unknown>) => tags.includes(tag);
+    return this.#upstream(name, options, { all, isWanted });
+  }
+
+  #upstream<M>(name: string, options: UpstreamOptions, source: InstanceSource<M>): Upstream<M> {
+    const shared = { distances: this.#distances, signals: this.#signals, spillBelow: this.#spillBelow };
+    return new Upstream(checkName(name), options, this.#host, source, shared);
   }
 
   /**
@@ -281,6 +311,7 @@ export class Registry<S extends ServicesOf<S> = Services> {
   onMemberChange(member: RegistryMember): void {
     const { name, status } = member;
     this.#remoteZones?.onMemberChange(member);
+    if (!this.#isEnded) this.#stalls.note(name, member.stalled && status <= STATUS.suspect);
     if (status === STATUS.alive || status === STATUS.suspect) {
       this.#directory.setMember(member);
       this.#guard?.noteLive(name, status === STATUS.suspect);
@@ -301,15 +332,15 @@ export class Registry<S extends ServicesOf<S> = Services> {
   end(): void {
     this.#isEnded = true;
     this.#guard?.stop();
+    this.#stalls.stop();
     for (const registration of this.#own.values()) registration.end();
     for (const waiting of this.#waiting.values()) for (const wake of [...waiting]) wake();
   }
 
   #hostNames(pick: NonNullable<UpstreamOptions['pick']>): HostNames {
-    return new HostNames(this.#directory, (name, tag, instances) => {
-      const options = { pick, ...(tag && { tag }) };
-      return new Upstream(checkName(name), options, this.#host, this.#distances, instances, this.#signals);
-    });
+    return new HostNames(this.#directory, (name, tag, source) =>
+      this.#upstream(name, { pick, ...(tag && { tag }) }, source),
+    );
   }
 
   /** Whether another member has an instance at the address of one of ours, as workers of node:cluster do. */
@@ -338,7 +369,17 @@ export class Registry<S extends ServicesOf<S> = Services> {
 
   #drop(member: string): void {
     this.#directory.removeMember(member);
-    this.#signals.abort(member);
+    this.#signals.review(member);
+  }
+
+  /** Reviews the calls into lost zones, once for all changes that happen together. */
+  #reviewLostCalls(): void {
+    if (this.#isReviewDue) return;
+    this.#isReviewDue = true;
+    this.#host.clock.soon(() => {
+      this.#isReviewDue = false;
+      this.#signals.reviewLost();
+    });
   }
 
   #nearestFirst<T extends Pick<Instance, 'member'>>(all: readonly T[]): T[] {
@@ -349,6 +390,7 @@ export class Registry<S extends ServicesOf<S> = Services> {
   /** Wakes everybody who waits for this service, once for all changes that happen together. */
   #touched(name: string): void {
     for (const follower of this.#followers) follower(name);
+    if (this.#directory.hasLostZones) this.#reviewLostCalls();
     if (!this.#waiting.has(name)) return;
     if (this.#dirty.size === 0)
       this.#host.clock.soon(() => {

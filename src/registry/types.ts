@@ -1,3 +1,5 @@
+import type { Health } from './health.ts';
+
 /** What a program announces about an instance: anything that JSON can represent. */
 export type Meta = Readonly<Record<string, unknown>>;
 
@@ -47,6 +49,8 @@ export interface Instance<M = Meta> {
    * that this node suspects its own network (docs/edge-cases.md).
    */
   readonly isStale: boolean;
+  /** @internal What every reader of the registry judges the instance by. */
+  readonly health: Health;
 }
 
 /** The changes since the previous step of watch(), and all instances that are in rotation now. */

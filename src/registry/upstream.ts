@@ -1,16 +1,16 @@
 import { formatHostPort } from '../util/address.ts';
 import { HearsayError } from '../util/errors.ts';
-import { AS_IS, choice, readOptions } from '../util/options.ts';
+import { AS_IS, choice, NUMBER, readOptions } from '../util/options.ts';
 import { Prng } from '../util/prng.ts';
 import { chooseByKey, hashOf } from '../util/rendezvous.ts';
-import { CallSignals } from './call-signals.ts';
+import type { CallSignals, CallWatch } from './call-signals.ts';
+import { type Choice, choose, mostUsable } from './choose.ts';
 import type { Distance, Distances } from './distances.ts';
+import { withoutDoubles } from './doubles.ts';
+import { Ejections } from './ejections.ts';
 import type { InstanceFilter, ZonedPort } from './port.ts';
 import type { Instance, Meta } from './types.ts';
 import { WeightedDraws, WeightedTurns } from './weighted.ts';
-
-/** How long an instance is avoided after a failed call, ms. */
-const EJECT_MS = 10_000;
 
 const PICKS = ['round-robin', 'two-choices', 'nearest'] as const;
 const PROTOCOLS = ['http', 'https'] as const;
@@ -32,13 +32,49 @@ export interface UpstreamOptions extends Pick<InstanceFilter, 'tag'> {
   readonly pick?: (typeof PICKS)[number] | undefined;
   /** The scheme of url(). Default 'http'. */
   readonly protocol?: (typeof PROTOCOLS)[number] | undefined;
+  /**
+   * Other zones share the calls while less than this share of the own zone's instances is usable, 0 to 1. Default: that
+   * of the registry, where it is 0. Calls then stay in the zone as long as one of its instances works.
+   */
+  readonly spillBelow?: number | undefined;
+}
+
+/** @internal The instances of an upstream's service. */
+export interface InstanceSource<M> extends Pick<Choice, 'isWanted'> {
+  /** The instances, whatever their health. It is the same array until something changes. */
+  readonly all: () => readonly Instance<M>[];
+}
+
+/** What the upstreams of one registry share. */
+interface Shared {
+  readonly distances: Distances;
+  readonly signals: CallSignals;
+  readonly spillBelow: number;
+}
+
+/** A list of instances with the state of its balancing, which lasts while the list is the same array. */
+interface Lane<M> {
+  readonly turns: WeightedTurns<Instance<M>>;
+  readonly draws: WeightedDraws<Instance<M>>;
+}
+
+/** The result of choose(), with its inputs. */
+interface Chosen<M> {
+  readonly from: readonly Instance<M>[];
+  readonly remoteMembers: ReadonlySet<string>;
+  readonly version: number;
+  readonly list: readonly Instance<M>[];
+  /** Set while every local instance is failing: the two parts of `list`, and the other zones' share of the calls. */
+  readonly failover:
+    | { readonly local: readonly Instance<M>[]; readonly remote: readonly Instance<M>[]; readonly share: number }
+    | undefined;
 }
 
 /** Options for the choice of an instance. */
 export interface PickOptions {
   /**
    * Calls with the same key go to the same instance for as long as that instance exists. All members of a zone choose
-   * the same one. Useful for caches.
+   * the same one. Useful for caches. Weights are ignored.
    */
   readonly key?: string | undefined;
 }
@@ -54,14 +90,16 @@ export interface Call<M = Meta> {
   url(path?: string): string;
   /**
    * Aborts when the instance's member is declared dead before you call ok() or failed(), unless another member offers
-   * the same address. Pass it to fetch(). Otherwise the request would hang, because a machine that has died does not
-   * close its connections.
+   * the same address. It also aborts when the instance's zone is lost and another instance is usable. Pass it to
+   * fetch(). Otherwise the request would hang, because a machine that has died does not close its connections.
    */
   readonly signal: AbortSignal;
   /** The instance answered. Ends the call, so that it no longer counts as the instance's load. */
   ok(): void;
   /** The instance did not answer. It is avoided for ten seconds. */
   failed(): void;
+  /** @internal Ends the call without saying whether the instance works. */
+  end(): void;
 }
 
 /**
@@ -82,41 +120,26 @@ export class Upstream<M = Meta> {
   readonly #protocol: string;
   readonly #host: ZonedPort;
   readonly #distances: Distances;
-  readonly #instances: () => readonly Instance<M>[];
+  readonly #source: InstanceSource<M>;
   readonly #signals: CallSignals;
+  readonly #spillBelow: number;
   readonly #prng: Prng;
-  readonly #turns: WeightedTurns<Instance<M>>;
-  /** Retries have their own round robin, so that they do not disturb the order of first tries. */
-  readonly #retries: WeightedTurns<Instance<M>>;
-  readonly #draws: WeightedDraws<Instance<M>>;
-  /** Maps the id of each ejected instance to the time at which its ejection ends. The oldest ejection comes first. */
-  readonly #ejected = new Map<string, number>();
+  readonly #main: Lane<M>;
+  /** Retries, samples and failover have their own lane, so that they do not disturb the order of first tries. */
+  readonly #side: Lane<M>;
+  readonly #ejections = new Ejections();
   /** Number of running calls, by instance. */
   readonly #calls = new Map<string, number>();
-  /** The cached result of #candidates(), with its inputs. It is discarded when an ejection begins or ends. */
-  #chosen:
-    | {
-        readonly from: readonly Instance<M>[];
-        readonly remoteMembers: ReadonlySet<string>;
-        readonly list: readonly Instance<M>[];
-      }
-    | undefined;
+  #chosen: Chosen<M> | undefined;
   /** The last result of #near(), and what it was chosen from. */
   #nearest:
     | { readonly from: readonly Instance<M>[]; readonly to: Distance; readonly list: readonly Instance<M>[] }
     | undefined;
 
   /** @internal Created by Registry.upstream(). */
-  constructor(
-    name: string,
-    options: UpstreamOptions,
-    host: ZonedPort,
-    distances: Distances,
-    instances: () => readonly Instance<M>[],
-    signals = new CallSignals(({ member }) => member),
-  ) {
-    const forms = { tag: AS_IS, pick: choice(PICKS), protocol: choice(PROTOCOLS) };
-    const { tag, pick = 'round-robin', protocol = 'http' } = readOptions('upstream()', options, forms);
+  constructor(name: string, options: UpstreamOptions, host: ZonedPort, source: InstanceSource<M>, shared: Shared) {
+    const forms = { tag: AS_IS, pick: choice(PICKS), protocol: choice(PROTOCOLS), spillBelow: NUMBER };
+    const { tag, pick = 'round-robin', protocol = 'http', spillBelow } = readOptions('upstream()', options, forms);
     if (!PROTOCOLS.includes(protocol))
       throw new HearsayError('ERR_ARGUMENT_INVALID', `protocol: expected http or https, got ${String(protocol)}`);
     if (!PICKS.includes(pick))
@@ -126,15 +149,15 @@ export class Upstream<M = Meta> {
     this.#pick = pick;
     this.#protocol = protocol;
     this.#host = host;
-    this.#distances = distances;
-    this.#instances = instances;
-    this.#signals = signals;
+    this.#distances = shared.distances;
+    this.#source = source;
+    this.#signals = shared.signals;
+    this.#spillBelow = checkSpillBelow(spillBelow ?? shared.spillBelow);
     // Seeding from the names makes different callers start with different instances, and keeps a simulation
     // deterministic.
     this.#prng = new Prng(hashOf(`${host.node}/${name}`));
-    this.#turns = new WeightedTurns(this.#prng);
-    this.#retries = new WeightedTurns(this.#prng);
-    this.#draws = new WeightedDraws(this.#prng);
+    this.#main = { turns: new WeightedTurns(this.#prng), draws: new WeightedDraws(this.#prng) };
+    this.#side = { turns: new WeightedTurns(this.#prng), draws: new WeightedDraws(this.#prng) };
   }
 
   /**
@@ -154,21 +177,38 @@ export class Upstream<M = Meta> {
   pickOther(tried: ReadonlySet<string>): Call<M> | undefined {
     // Filter by `tried`, because ejection alone is not enough: at most half of the instances can be ejected, so one
     // that has just failed may still be a candidate.
-    for (const all of [this.#candidates(), this.#reachable()]) {
-      const others = all.filter(({ id }) => !tried.has(id));
-      if (others.length > 0) return this.#begin(this.#balance(others, this.#retries));
-    }
-    return undefined;
+    const untried = (all: readonly Instance<M>[]) => all.filter(({ id }) => !tried.has(id));
+    const { list, failover, from } = this.#current();
+    let others = untried(failover?.remote ?? list);
+    if (others.length === 0) others = untried(withoutDoubles(this.#usable(), from));
+    return others.length > 0 ? this.#begin(this.#balance(others, this.#side)) : undefined;
   }
+
+  /** @internal The next pick, and `count - 1` more for a client that takes them in turns. Throws as pick() does. */
+  sample(count: number): Instance<M>[] {
+    const first = this.#choose('lookup', {});
+    const all = this.candidates();
+    const more = Array.from({ length: count - 1 }, () => this.#balance(all, this.#side));
+    // A client may use only the first few. Start at a random place, or these could be the same ones every time.
+    return [first, ...more.splice(this.#prng.below(count)), ...more];
+  }
+
+  /** @internal Opens the abort signal for a call to one of this upstream's instances. */
+  watch(instance: Instance<unknown>): CallWatch {
+    return this.#signals.open(instance, this.#hasAlternative);
+  }
+
+  readonly #hasAlternative = (): boolean =>
+    this.candidates().some(({ isStale, health }) => !isStale && health !== 'stalled');
 
   #begin(instance: Instance<M>): Call<M> {
     const { id } = instance;
     this.#calls.set(id, (this.#calls.get(id) ?? 0) + 1);
-    const signals = this.#signals;
+    const open = (): CallWatch => this.watch(instance);
     let isOver = false;
     // Create the abort signal only when the caller reads `signal`. Otherwise it would leak for every caller that never
     // calls ok() or failed().
-    let watch: ReturnType<CallSignals['open']> | undefined;
+    let watch: CallWatch | undefined;
     const finish = (): void => {
       if (isOver) return;
       isOver = true;
@@ -181,27 +221,31 @@ export class Upstream<M = Meta> {
       instance,
       url: (path = '/') => urlOf(this.#protocol, instance, path),
       get signal(): AbortSignal {
-        watch ??= signals.open(instance);
+        watch ??= open();
         if (isOver) watch.release();
         return watch.controller.signal;
       },
-      ok: finish,
+      end: finish,
+      ok: () => {
+        finish();
+        this.#ejections.succeeded(instance);
+      },
       failed: () => {
         finish();
-        this.#eject(id);
+        this.#ejections.failed(instance, this.#usable(), this.#host.clock.now());
       },
     };
   }
 
   /** All instances that pick() would consider for a key, in order of preference. The first is the one that it picks. */
   ranked(key: string): readonly Instance<M>[] {
-    const all = this.#candidates();
+    const all = this.candidates();
     return chooseByKey(key, all, ({ id }) => id, all.length);
   }
 
   #choose(method: string, options: PickOptions): Instance<M> {
     const { key } = readOptions(method, options, { key: AS_IS });
-    const all = this.#candidates();
+    const { list: all, failover } = this.#current();
     if (all.length === 0) {
       const tagged = this.#tag === undefined ? '' : ` with the tag ${JSON.stringify(this.#tag)}`;
       throw new HearsayError(
@@ -209,54 +253,48 @@ export class Upstream<M = Meta> {
         `no instance of ${JSON.stringify(this.#name)}${tagged} is in rotation; wait for one with registry.ready(${JSON.stringify(this.#name)})`,
       );
     }
-    return key === undefined ? this.#balance(all) : (chooseByKey(key, all, ({ id }) => id)[0] as Instance<M>);
+    if (key !== undefined) return chooseByKey(key, all, ({ id }) => id)[0] as Instance<M>;
+    if (failover && this.#prng.unit() < failover.share) return this.#balance(failover.remote, this.#side);
+    return this.#balance(failover?.local ?? all, this.#main);
   }
 
-  #balance(all: readonly Instance<M>[], turns = this.#turns): Instance<M> {
-    if (this.#pick === 'two-choices') return this.#lessBusy(this.#draws.next(all), this.#draws.next(all));
+  #balance(all: readonly Instance<M>[], { turns, draws }: Lane<M>): Instance<M> {
+    if (this.#pick === 'two-choices') return this.#lessBusy(draws.next(all), draws.next(all));
     return turns.next(this.#pick === 'nearest' ? this.#near(all) : all);
   }
 
-  /** The instances to choose from. It is the same array until something changes. */
-  #candidates(): readonly Instance<M>[] {
-    const nowMs = this.#host.clock.now();
-    for (const [id, untilMs] of this.#ejected) {
-      if (untilMs > nowMs) break;
-      this.#ejected.delete(id);
-      this.#chosen = undefined;
-    }
-    const [from, remoteMembers] = [this.#instances(), this.#host.remoteMembers()];
-    if (this.#chosen?.from !== from || this.#chosen.remoteMembers !== remoteMembers)
-      this.#chosen = { from, remoteMembers, list: this.#preferred(this.#reachable(), remoteMembers) };
-    return this.#chosen.list;
+  /** @internal The instances to choose from. It is the same array until something changes. */
+  candidates(): readonly Instance<M>[] {
+    return this.#current().list;
+  }
+
+  #current(): Chosen<M> {
+    this.#ejections.expire(this.#host.clock.now());
+    const { version, isEjected, isFailing } = this.#ejections;
+    const [from, remoteMembers, known] = [this.#source.all(), this.#host.remoteMembers(), this.#chosen];
+    if (known?.from === from && known.remoteMembers === remoteMembers && known.version === version) return known;
+    const isLocal = remoteMembers.size > 0 ? ({ member }: Instance<unknown>) => !remoteMembers.has(member) : undefined;
+    const balancer = { isEjected, isFailing, spillBelow: this.#spillBelow };
+    const list = choose(from, { isWanted: this.#source.isWanted, isLocal, balancer });
+    this.#chosen = { from, remoteMembers, version, list, failover: isLocal && this.#failover(list, isLocal) };
+    return this.#chosen;
   }
 
   /**
-   * Returns the instances that calls should go to: those that are not ejected. Instances with the status 'warning' are
-   * left out too, unless fewer than half of all instances would remain.
+   * While every local instance is failing, other zones get the share of the ejected ones, and at least half of the
+   * calls. The rest stays here, and shows when a local instance works again.
    */
-  #preferred(all: readonly Instance<M>[], remoteMembers: ReadonlySet<string>): readonly Instance<M>[] {
-    // Prefer our own zone: if it has passing instances that are not ejected, use only those.
-    const local =
-      remoteMembers.size === 0
-        ? []
-        : all.filter(
-            ({ id, member, status }) => status === 'passing' && !remoteMembers.has(member) && !this.#ejected.has(id),
-          );
-    if (local.length > 0) return local;
-    const working = this.#ejected.size === 0 ? all : all.filter(({ id }) => !this.#ejected.has(id));
-    const passing = working.filter(({ status }) => status === 'passing');
-    return 2 * passing.length >= all.length ? passing : working;
+  #failover(list: readonly Instance<M>[], isLocal: (instance: Instance<M>) => boolean): Chosen<M>['failover'] {
+    const local = list.filter(isLocal);
+    if (local.length === 0 || local.length === list.length || !local.every(this.#ejections.isFailing)) return undefined;
+    const share = Math.max(0.5, 1 - local.length / this.#usable().filter(isLocal).length);
+    return { local, remote: list.filter((instance) => !isLocal(instance)), share };
   }
 
-  /**
-   * The instances that are not stale (see Instance.isStale). If all are stale, it returns them all, because they may
-   * still work.
-   */
-  #reachable(): readonly Instance<M>[] {
-    const all = this.#instances();
-    const some = all.some(({ isStale }) => isStale) ? all.filter(({ isStale }) => !isStale) : all;
-    return some.length > 0 ? some : all;
+  /** The instances that could get calls, in any zone, and whether ejected or not. */
+  #usable(): readonly Instance<M>[] {
+    const { all, isWanted } = this.#source;
+    return mostUsable(isWanted ? all().filter(isWanted) : all(), true);
   }
 
   #near(all: readonly Instance<M>[]): readonly Instance<M>[] {
@@ -267,26 +305,16 @@ export class Upstream<M = Meta> {
     return this.#nearest.list;
   }
 
-  /**
-   * Ejects an instance, so that calls avoid it for EJECT_MS. At most half of the instances are ejected, so that the
-   * others are not overloaded. Beyond that share, the oldest ejection ends early.
-   */
-  #eject(id: string): void {
-    const all = new Set(this.#reachable().map((instance) => instance.id));
-    this.#chosen = undefined;
-    this.#ejected.delete(id);
-    this.#ejected.set(id, this.#host.clock.now() + EJECT_MS);
-    for (const other of this.#ejected.keys()) if (!all.has(other)) this.#ejected.delete(other);
-    for (const oldest of this.#ejected.keys()) {
-      if (2 * this.#ejected.size <= all.size) break;
-      this.#ejected.delete(oldest);
-    }
-  }
-
   #lessBusy(a: Instance<M>, b: Instance<M>): Instance<M> {
     const load = ({ id, weight }: Instance<M>): number => (this.#calls.get(id) ?? 0) / weight;
     return load(b) < load(a) ? b : a;
   }
+}
+
+/** @internal Returns its argument, or throws ERR_ARGUMENT_INVALID. */
+export function checkSpillBelow(share: number): number {
+  if (typeof share === 'number' && share >= 0 && share <= 1) return share;
+  throw new HearsayError('ERR_ARGUMENT_INVALID', `spillBelow: expected a number from 0 to 1, got ${String(share)}`);
 }
 
 function urlOf(protocol: string, { host, port }: Instance<unknown>, path: string): string {

@@ -139,8 +139,8 @@ describe('a registry', () => {
       new Promise((resolve) => a.lookup(new URL(url), {}, (error, records) => resolve(error ?? records)));
     const found = [await find('http://web.service.hearsay/'), await find('http://web.service.hearsay/')];
     const host = a.instances('web')[0]?.host;
-    const records = [1, 2].map((port) => [{ address: host, family: 4, port, ttl: 0 }]);
-    expect(found).toEqual(expect.arrayContaining(records));
+    const records = [1, 2].map((port) => ({ address: host, family: 4, port, ttl: 250 }));
+    expect(found.map(([first]) => first)).toEqual(expect.arrayContaining(records));
     expect(await find('http://none.service.hearsay/')).toMatchObject({ code: 'ERR_SERVICE_UNAVAILABLE' });
     expect(await find('http://127.0.0.1/')).toMatchObject([{ address: '127.0.0.1' }]);
   });

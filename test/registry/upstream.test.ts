@@ -15,11 +15,12 @@ const host = {
 
 function instance(id: string, { status = 'passing', weight = 1 }: Partial<Instance> = {}): Instance {
   const fixed = { name: 'web', member: id, host: '10.0.0.1', tags: [], meta: {}, since: 1, isStale: false };
-  return { ...fixed, id, port: id.charCodeAt(0), status, ownStatus: status, weight };
+  return { ...fixed, id, port: id.charCodeAt(0), status, ownStatus: status, health: status, weight };
 }
 
+const shared = () => ({ distances: new Distances(host), spillBelow: 0 });
 const upstream = (all: readonly Instance[], options: UpstreamOptions = {}): Upstream =>
-  new Upstream('web', options, host, new Distances(host), () => all);
+  new Upstream('web', options, host, { all: () => all }, shared());
 
 /** Calls `calls` times. Returns how often each instance was chosen. */
 function tally(api: Upstream, calls: number): Record<string, number> {
@@ -127,6 +128,6 @@ it.each(['round-robin', 'two-choices', 'nearest'])('%s looks at few of a thousan
 
 it('the round goes on evenly while the list is replaced before each call', () => {
   const all = [instance('a', { weight: 3 }), instance('b'), instance('c', { weight: 2 })];
-  const api = new Upstream('web', {}, host, new Distances(host), () => [...all]);
+  const api = new Upstream('web', {}, host, { all: () => [...all] }, shared());
   expect(tally(api, 600)).toEqual({ a: 300, b: 100, c: 200 });
 });

@@ -30,7 +30,7 @@ export class Outliers {
     const streak = this.#take(call) + count;
     this.#streaks.set(call.instance.id, streak);
     if (streak >= STREAK_MAX) call.failed();
-    else call.ok();
+    else call.end();
   }
 
   #take({ instance: { id } }: Call<unknown>): number {

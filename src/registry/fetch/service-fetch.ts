@@ -1,9 +1,8 @@
 import { formatHostPort } from '../../util/address.ts';
 import { type Latency, LatencyRecorder } from '../../util/latency.ts';
-import type { CallSignals } from '../call-signals.ts';
 import { type HostNames, SERVICE_SUFFIX } from '../host-names.ts';
 import type { Instance } from '../types.ts';
-import type { Call } from '../upstream.ts';
+import type { Call, Upstream } from '../upstream.ts';
 import { dispatched } from './dispatched.ts';
 import { failureOf, markUnsent } from './failures.ts';
 import { globalFetch } from './global-fetch.ts';
@@ -36,6 +35,7 @@ export const FETCH_LATENCIES_MAX = 256;
 /** The instance that has answered for a service. */
 interface Responder {
   readonly instance: Instance<unknown>;
+  readonly upstream: Upstream<unknown>;
   /** The origins of the service and of the instance. */
   readonly origins: readonly string[];
 }
@@ -43,14 +43,12 @@ interface Responder {
 /** A fetch() that sends a URL like `http://web.service.hearsay/` to an instance of that service (docs/recipes.md). */
 export class ServiceFetch {
   readonly #hosts: HostNames;
-  readonly #signals: CallSignals;
   readonly #isPortDraining: (instance: Instance<unknown>) => boolean;
   readonly #outliers = new Outliers();
   readonly #latencies = new Map<string, LatencyRecorder>();
 
-  constructor(hosts: HostNames, signals: CallSignals, isPortDraining: (instance: Instance<unknown>) => boolean) {
+  constructor(hosts: HostNames, isPortDraining: (instance: Instance<unknown>) => boolean) {
     this.#hosts = hosts;
-    this.#signals = signals;
     this.#isPortDraining = isPortDraining;
   }
 
@@ -88,7 +86,7 @@ export class ServiceFetch {
         [response, responder] = await this.#balance(request);
       } else {
         if (!responder?.origins.includes(url.origin)) responder = undefined;
-        response = await this.#send(request, responder?.instance);
+        response = await this.#send(request, responder);
       }
       if (!isRedirect(request, response)) return redirects === 0 ? response : asRedirected(response);
       await response.body?.cancel().catch(() => undefined);
@@ -100,20 +98,22 @@ export class ServiceFetch {
   /** Sends a request to an instance of its service. Retries after a failure if repeating the request is safe. */
   async #balance(request: ServiceRequest): Promise<[Response, Responder]> {
     const { protocol, hostname, origin, href } = request.url;
-    let { call, upstream } = this.#hosts.pick(hostname);
+    const upstream = this.#hosts.upstream(hostname);
+    let call = upstream.pick();
     const tried = new Set<string>();
     for (let tries = 1; ; tries++) {
       const { instance } = call;
       try {
         const url = new URL(`${protocol}//${formatHostPort(instance.host, instance.port)}${href.slice(origin.length)}`);
-        const response = await this.#send({ ...request, url }, instance);
+        const responder = { instance, upstream, origins: [origin, url.origin] };
+        const response = await this.#send({ ...request, url }, responder);
         this.#report(call, response, request.source.signal);
-        return [response, { instance, origins: [origin, url.origin] }];
+        return [response, responder];
       } catch (error) {
         const failure = request.source.signal.aborted ? 'aborted' : failureOf(error);
         // Count an abort as a failure, because many clients implement their timeout as an abort without a reason.
         if (failure === 'aborted') this.#outliers.failed(call);
-        else if (failure === 'caller') call.ok();
+        else if (failure === 'caller') call.end();
         else call.failed();
         const isSafe =
           failure === 'unsent' || ((failure === 'closed' || failure === 'broken') && isIdempotent(request));
@@ -153,10 +153,10 @@ export class ServiceFetch {
    * Sends the request once. Until the response's body has ended, the exchange is aborted when the caller aborts or the
    * instance's member dies.
    */
-  async #send(request: ServiceRequest, instance: Instance<unknown> | undefined): Promise<Response> {
+  async #send(request: ServiceRequest, to: Responder | undefined): Promise<Response> {
     // Open a separate watch that aborts when the instance's member dies. The balancer's `call.signal` would not do: it
     // stops watching at call.ok(), when the headers arrive, but the body may still stall after that.
-    const watch = instance && this.#signals.open(instance);
+    const watch = to?.upstream.watch(to.instance);
     const controller = watch?.controller ?? new AbortController();
     const abort = (): void => controller.abort(request.source.signal.reason);
     request.source.signal.addEventListener('abort', abort);
@@ -166,7 +166,7 @@ export class ServiceFetch {
     };
     // Several workers can share the instance's port. Avoid keep-alive while one of them drains: any connection to that
     // port may lead to the draining worker, which is about to close its idle connections.
-    const init = initOf(instance && this.#isPortDraining(instance) ? withoutKeepAlive(request) : request);
+    const init = initOf(to && this.#isPortDraining(to.instance) ? withoutKeepAlive(request) : request);
     const { result, isWaiting } = dispatched(request.url, async () =>
       globalFetch(request.url.href, { ...init, signal: controller.signal }),
     );
