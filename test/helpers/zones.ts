@@ -15,7 +15,7 @@ export class Lines {
   loss = 0;
   /**
    * What is cut off: a zone, the line between two of them ('oslo rome'), or between a node and a zone
-   * ('oslo-1 rome').
+   * ('oslo-1 rome'), or one direction ('to rome', 'from rome').
    */
   readonly cut = new Set<string>();
   /** Bytes of packets with their headers, in all directions. */
@@ -31,7 +31,9 @@ export class Lines {
     this.bytes += lengthBytes + 28;
     const isLost = kind === 'packet' && random.unit() < this.loss;
     const [a, b] = ends;
-    const isCut = [a, b, `${a} ${b}`, `${b} ${a}`, `${from} ${b}`, `${to} ${a}`].some((text) => this.cut.has(text));
+    const isCut = [a, b, `${a} ${b}`, `${b} ${a}`, `${from} ${b}`, `${to} ${a}`, `from ${a}`, `to ${b}`].some((text) =>
+      this.cut.has(text),
+    );
     return isLost || isCut ? 'drop' : { delayMs: this.delayMs };
   };
 }

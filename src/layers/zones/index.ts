@@ -237,7 +237,9 @@ class ZoneWatch implements Layer {
 
   #receiveHeartbeat(nowMs: number, from: MemberRef, zone: string, { kind, sentMs, digest, heard }: Heartbeat): void {
     const link = this.#linkTo(nowMs, zone);
-    link.heardMs = nowMs;
+    const isAnswer = kind === ZONE_MESSAGE.answer;
+    const isMutual = isAnswer || heard.includes(hashOf(this.#zones.own));
+    link.onHeartbeat(nowMs, isAnswer, isMutual);
     if (kind === ZONE_MESSAGE.request) this.#send(nowMs, ZONE_MESSAGE.answer, from, sentMs);
     else {
       const tookMs = ((nowMs >>> 0) - sentMs) >>> 0;
@@ -246,7 +248,7 @@ class ZoneWatch implements Layer {
     const [first, second] = this.#zones.digest();
     link.onCompared(nowMs, first === digest[0] && second === digest[1], from);
     for (const [name, other] of this.#links) {
-      if (other !== link && !heard.includes(hashOf(name))) continue;
+      if (!(other === link ? isMutual : heard.includes(hashOf(name)))) continue;
       other.onConfirmed(nowMs);
       if (other.isLost) this.#linkEpoch(nowMs, name, other);
     }
@@ -282,9 +284,10 @@ class ZoneWatch implements Layer {
   }
 
   #send(nowMs: number, kind: Heartbeat['kind'], to: MemberRef, sentMs: number): void {
-    const heard: number[] = [];
+    const theirs = this.#zones.zoneOf(to);
+    const heard = this.#links.get(theirs)?.isReceived(nowMs) ? [hashOf(theirs)] : [];
     for (const [zone, link] of this.#links)
-      if (link.isHeard(nowMs) && heard.length < HEARD_MAX) heard.push(hashOf(zone));
+      if (zone !== theirs && link.isHeard(nowMs) && heard.length < HEARD_MAX) heard.push(hashOf(zone));
     this.#port.send(to, encodeHeartbeat({ kind, sentMs: sentMs >>> 0, digest: this.#zones.digest(), heard }), {
       isBare: true,
     });

@@ -61,7 +61,10 @@ export interface Heartbeat {
   readonly sentMs: number;
   /** The digest of the sender's member list. */
   readonly digest: readonly [number, number];
-  /** Hashes of the names of all zones from which the sender has heard in the last seconds. */
+  /**
+   * Hashes of the names of the zones with which the sender has been in contact in the last seconds. The receiver's zone
+   * is listed if its heartbeats arrive, and any other zone only if packets pass in both directions.
+   */
   readonly heard: readonly number[];
 }
 

@@ -34,8 +34,11 @@ type Bytes = ReturnType<ZoneView['bytes']>;
 export class ZoneLink {
   /** The last round trip, ms; undefined before the first one. */
   roundTripMs: number | undefined;
-  /** When we last heard from the zone ourselves. `#confirmedMs` is when another relay last reported hearing from it. */
-  heardMs = Number.NEGATIVE_INFINITY;
+  /** When a heartbeat of the zone last arrived, and when the last one did that answered ours. */
+  #receivedMs = Number.NEGATIVE_INFINITY;
+  #answeredMs = Number.NEGATIVE_INFINITY;
+  /** When we last knew that packets pass in both directions. `#confirmedMs` is when another relay last said so. */
+  #heardMs = Number.NEGATIVE_INFINITY;
   #confirmedMs: number;
   /**
    * A counter that is incremented whenever reachability changes. An odd value means that the zone cannot be reached.
@@ -66,9 +69,24 @@ export class ZoneLink {
     return this.linkEpoch % 2 === 1;
   }
 
-  /** True when we have heard from the zone ourselves in the last seconds. */
+  /**
+   * Notes a heartbeat of the zone. `isMutual`: its sender receives our heartbeats. If it does not, its earlier requests
+   * prove nothing either, because it goes on saying so for SILENT_MS after the last one.
+   */
+  onHeartbeat(nowMs: number, isAnswer: boolean, isMutual: boolean): void {
+    this.#receivedMs = nowMs;
+    if (isAnswer) this.#answeredMs = nowMs;
+    this.#heardMs = isMutual ? nowMs : this.#answeredMs;
+  }
+
+  /** True when a heartbeat of the zone has arrived in the last seconds. */
+  isReceived(nowMs: number): boolean {
+    return nowMs - this.#receivedMs <= SILENT_MS;
+  }
+
+  /** True when we have been in contact with the zone, in both directions, in the last seconds. */
   isHeard(nowMs: number): boolean {
-    return nowMs - this.heardMs <= SILENT_MS;
+    return nowMs - this.#heardMs <= SILENT_MS;
   }
 
   /** True when neither we nor any other relay has heard from the zone for SILENT_MS. */

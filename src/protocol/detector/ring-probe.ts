@@ -11,12 +11,16 @@ import {
   isLateOnRing,
   lateProbersMs,
   pausedPingMs,
+  remoteNackMs,
   ringProbeMs,
   streamPingMs,
 } from './timing.ts';
 import { type EventOf, RING_PROBE, type StageOf } from './transitions.ts';
 
 type Event = EventOf<typeof RING_PROBE>;
+
+/** Probers of other zones are taken from a sample of this many members, the most that the table picks in one call. */
+const REMOTE_SAMPLE = 64;
 
 interface Ring {
   readonly successor: number;
@@ -53,6 +57,8 @@ export class RingProbe extends Ping<ProbeParts> {
   #isAcked = false;
   #wasConfirming = false;
   #poll: MajorityPoll | undefined;
+  /** The ping that probers of other zones send for us. */
+  #remotePing: Ping | undefined;
 
   constructor(parts: ProbeParts, ring: Ring, slot: number, waitedMs: number) {
     super(parts, slot);
@@ -145,6 +151,9 @@ export class RingProbe extends Ping<ProbeParts> {
         this.endAt(nowMs + this.port.context.config.ringIntervalMs);
         this.stepAt(nowMs);
         break;
+      case 'remote':
+        this.#askRemoteProbers(nowMs);
+        break;
       case 'confirming':
         this.#confirm(nowMs);
         break;
@@ -177,7 +186,8 @@ export class RingProbe extends Ping<ProbeParts> {
     if (this.#poll?.ackedBy !== undefined) return 'indirect ack';
     // In a cluster of two there is no indirect prober to ask, so the silence counts as corroborated.
     const isCorroborated = this.#nacks > 0 || this.#isOnlyPeer;
-    if (this.#probersAsked > 0 && !isCorroborated) return 'no nack';
+    if (this.#probersAsked > 0 && !isCorroborated)
+      return this.stage === 'repeated' && this.#hasOtherZones ? 'no nack in zone' : 'no nack';
     if (!this.port.context.config.disableTcpPings && this.#ring.hasHeartbeats(nowMs, this)) return 'heartbeats';
     if (this.stage === 'confirming') return 'silence';
     return isCorroborated ? 'nack' : 'no prober';
@@ -187,6 +197,11 @@ export class RingProbe extends Ping<ProbeParts> {
     return this.stage === 'direct' || this.stage === 'deferred';
   }
 
+  get #hasOtherZones(): boolean {
+    const { members, scope } = this.port.context;
+    return scope.isPart && scope.aliveCount < members.aliveCount;
+  }
+
   get #isOnlyPeer(): boolean {
     return this.port.context.scope.aliveCount <= 2;
   }
@@ -194,10 +209,12 @@ export class RingProbe extends Ping<ProbeParts> {
   /**
    * True when several consecutive members of the ring may have failed, in which case we probe them concurrently. The
    * evidence is any running ring probe, including this one, that already points to a failure: the ring has moved past
-   * its member (`isSkipped`), or none of its indirect probers has answered (stage `repeated`).
+   * its member (`isSkipped`), or none of its indirect probers has answered (stages `repeated` and `remote`).
    */
   get #mayFollowFailure(): boolean {
-    return this.port.investigations.all('ringProbe').some((one) => one.isSkipped || one.stage === 'repeated');
+    return this.port.investigations
+      .all('ringProbe')
+      .some(({ isSkipped, stage }) => isSkipped || stage === 'repeated' || stage === 'remote');
   }
 
   #take(event: Event): void {
@@ -222,6 +239,20 @@ export class RingProbe extends Ping<ProbeParts> {
       if (isFast) this.#probersAsked++;
       this.viaProber(prober, isFast);
     }
+  }
+
+  #askRemoteProbers(nowMs: number): void {
+    const { config, kernels, members, scope, timers } = this.port.context;
+    this.endAt(nowMs + remoteNackMs(config));
+    const ping = new Ping(this.port, this.slot, (isAck) => {
+      if (isAck) this.onAck(timers.nowMs, 0);
+      // A prober sends its nack early. The member's ack needs another round trip between the zones, so wait that long.
+      else if (++this.#nacks === 1 && this.stage === 'remote') this.endAt(2 * timers.nowMs - nowMs);
+    });
+    this.#remotePing = ping;
+    const picked = kernels.table.sample(nowMs, REMOTE_SAMPLE, PICK.alive, 0, this.slot);
+    const probers = [...pickedSlots(kernels.table, picked)].filter((one) => !scope.has(one) && members.hasAddress(one));
+    for (const prober of probers.slice(0, 2 * config.indirectChecks)) ping.viaProber(prober, true);
   }
 
   #openPoll(nowMs: number, isLongSilence: boolean): void {
@@ -326,6 +357,8 @@ export class RingProbe extends Ping<ProbeParts> {
   /** Ends the probe, so that a new probe of the member may start. */
   #finish(): void {
     this.stop();
+    this.#remotePing?.close();
+    this.#remotePing = undefined;
     this.#poll?.close();
     this.#poll = undefined;
     this.port.investigations.remove('ringProbe', this);

@@ -46,6 +46,9 @@ export const ringProbeMs = (directMs: number): number => Math.ceil(2.5 * directM
 export const lateProbersMs = (config: Config, lateMs: number): number =>
   lateMs + Math.min(lateMs, config.probeTimeoutMs);
 
+/** How long a ring probe waits for a nack from another zone. It is enough for any WAN link. */
+export const remoteNackMs = (config: Config): number => config.probeTimeoutMs + 500;
+
 /** The interval between the pings to a member that has announced pauses. It doubles with the time waited. */
 export const pausedPingMs = (config: Config, waitedMs: number): number => config.ringIntervalMs + waitedMs;
 

@@ -84,6 +84,11 @@ export const RING_PROBE = new StateMachine('ring probe', [
   // Without any nack, do not accuse. A member that is cut off would otherwise accuse one successor after the other.
   ['repeated', 'no nack', 'inconclusive'],
   ['repeated', 'heartbeats', 'stream'],
+  // All probers of our zone may be dead, so ask members of other zones, whose nacks show that our network works.
+  ['repeated', 'no nack in zone', 'remote'],
+  ['remote', 'nack', 'confirming'],
+  ['remote', 'no nack', 'inconclusive'],
+  ['remote', 'heartbeats', 'stream'],
   ['confirming', 'silence', 'suspect'],
   // A rare case: the probe began in a cluster of two, without indirect probers. A third member has joined since and
   // could act as one, but it has sent no nack.

@@ -1,0 +1,81 @@
+// Failures that the failed zone cannot report in the usual way.
+import { expect, test } from 'vitest';
+import type { Simulation } from '../../src/sim/index.ts';
+import { STATUS } from '../../src/wire/constants.ts';
+import { LONG } from '../helpers/long.ts';
+import { SWEEP, sweep } from '../helpers/sweep.ts';
+import { zonedCluster, zoneOfName } from '../helpers/zones.ts';
+
+const SEEDS = sweep([1], [1, 2, 3, 4, 5, 6, 7, 8]);
+const deaths = (sim: Simulation): string[] =>
+  sim.up.flatMap(({ name, events }) =>
+    events.flatMap((one) => (one.type === 'dead' ? `${name}: ${one.member.name}` : [])),
+  );
+
+// Guarantee member-9
+test.for([
+  { survivor: 'rome-0', lineMs: 40, loss: 0 },
+  { survivor: 'rome-5', lineMs: 150, loss: 0 },
+  ...sweep([], [{ survivor: 'rome-1', lineMs: 40, loss: 0.05 }]),
+])(
+  'the deaths in a zone with a single survivor are known everywhere within 10 s: %o',
+  SWEEP,
+  ({ survivor, lineMs, loss }) => {
+    for (const seed of SEEDS) {
+      const { sim, lines } = zonedCluster({ sizes: [3, 6], lineMs, seed });
+      sim.run(5000);
+      lines.loss = loss;
+      const victims = sim.up.map(({ name }) => name).filter((name) => zoneOfName(name) === 'rome' && name !== survivor);
+      for (const name of victims) sim.crash(name);
+      sim.run(10_000);
+      for (const { engine } of sim.up)
+        expect(victims.filter((name) => engine.member(name)?.status !== STATUS.dead)).toEqual([]);
+      expect(deaths(sim)).toHaveLength(4 * 5);
+    }
+  },
+);
+
+test.for([40, 150])(
+  'a member that reaches only other zones, %i ms away, gets nobody declared dead there',
+  SWEEP,
+  (lineMs) => {
+    for (const seed of SEEDS) {
+      const { sim } = zonedCluster({ sizes: [3, 6], lineMs, seed });
+      sim.run(5000);
+      sim.rule(({ from, to }) =>
+        zoneOfName(from) === zoneOfName(to) && [from, to].includes('rome-0') ? 'drop' : undefined,
+      );
+      sim.run(20_000);
+      expect(deaths(sim).filter((line) => !line.includes('rome-0'))).toEqual([]);
+    }
+  },
+);
+
+// Guarantee member-9
+test.for(['to', 'from'] as const)(
+  'a zone is lost within 8 s when no packet passes %s it, and nobody dies',
+  SWEEP,
+  (end) => {
+    for (const seed of SEEDS) {
+      const { sim, lines, zoneEvents } = zonedCluster({ sizes: [3, 3, 3], seed });
+      sim.run(5000);
+      lines.cut.add(`${end} rome`);
+      const seen = () => ['paris-2', 'oslo-2'].map((name) => zoneEvents.get(name));
+      sim.run(8000);
+      expect(seen()).toEqual([['lost rome'], ['lost rome']]);
+      sim.run(10_000);
+      lines.cut.clear();
+      sim.run(2000);
+      expect(seen()).toEqual(Array(2).fill(['lost rome', 'back rome']));
+      expect(deaths(sim)).toEqual([]);
+    }
+  },
+);
+
+test('two zones of one member each stay reachable while a tenth of the packets is lost', LONG, () => {
+  const { sim, lines, zoneEvents } = zonedCluster({ sizes: [1, 1], seed: 1 });
+  sim.run(5000);
+  lines.loss = 0.1;
+  sim.run(600_000);
+  expect([...zoneEvents]).toEqual([]);
+});
