@@ -1,4 +1,4 @@
-import type { ServiceStatus } from './types.ts';
+import type { Health, ServiceStatus } from './types.ts';
 
 /**
  * What this node knows about a member that runs instances. 'stalled': its event loop has been blocked for some seconds
@@ -6,9 +6,6 @@ import type { ServiceStatus } from './types.ts';
  * counts as 'alive'.
  */
 export type MemberHealth = 'alive' | 'stalled' | 'lost';
-
-/** The health of an instance, from its check, its member and its zone. 'critical' includes a draining instance. */
-export type Health = 'passing' | 'warning' | 'stalled' | 'lost' | 'critical';
 
 export function healthOf(ownStatus: ServiceStatus, member: MemberHealth): Health {
   if (ownStatus === 'critical' || ownStatus === 'draining') return 'critical';

@@ -1,5 +1,3 @@
-import type { Health } from './health.ts';
-
 /** What a program announces about an instance: anything that JSON can represent. */
 export type Meta = Readonly<Record<string, unknown>>;
 
@@ -16,6 +14,12 @@ export type ServicesOf<S> = { readonly [N in keyof S]: object };
  * 'warning'.
  */
 export type ServiceStatus = 'passing' | 'warning' | 'critical' | 'draining';
+
+/**
+ * @internal The health of an instance, from its check, its member and its zone (see MemberHealth). 'critical' includes a
+ * draining instance.
+ */
+export type Health = 'passing' | 'warning' | 'stalled' | 'lost' | 'critical';
 
 /** One running instance of a service. A frozen plain value: later changes do not appear in it. */
 export interface Instance<M = Meta> {

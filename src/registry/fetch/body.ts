@@ -1,5 +1,5 @@
-/** The body of a request. Bytes can be sent again, but a stream can be sent only once. */
-export type Body = ArrayBuffer | ReadableStream | null;
+/** The body of a request. Text and bytes can be sent again, but a stream can be sent only once. */
+export type Body = string | ArrayBuffer | ReadableStream | null;
 
 /**
  * Maximum number of bytes that peeked() reads while it looks for the end of a body. Without a limit, an endless stream

@@ -1,4 +1,4 @@
-import { subscribe, unsubscribe } from 'node:diagnostics_channel';
+import { subscribe } from 'node:diagnostics_channel';
 
 /** The fields of undici's own request object. `abort` is null until a connection takes the request. */
 interface UndiciRequest {
@@ -9,6 +9,10 @@ interface UndiciRequest {
 
 const CHANNEL = 'undici:request:create';
 
+/** Collects the requests that undici creates. It is set only during a call of dispatched(). */
+let created: UndiciRequest[] | undefined;
+let isSubscribed = false;
+
 /**
  * Calls `send`, and observes the undici request that Node's fetch() dispatches for `url` during that call. The returned
  * `isWaiting` is true while that request is known to be still waiting for a connection. With another implementation of
@@ -16,14 +20,16 @@ const CHANNEL = 'undici:request:create';
  */
 export function dispatched<T>(url: URL, send: () => T): { readonly result: T; readonly isWaiting: () => boolean } {
   const requests: UndiciRequest[] = [];
-  const note = (message: unknown): void => void requests.push((message as { request: UndiciRequest }).request);
   const isWaiting = (): boolean =>
     requests.some(({ origin }) => String(origin) === url.origin) &&
     requests.every(({ abort, aborted }) => abort === null && aborted === false);
-  subscribe(CHANNEL, note);
+  if (!isSubscribed) subscribe(CHANNEL, (message) => created?.push((message as { request: UndiciRequest }).request));
+  isSubscribed = true;
+  const outer = created;
+  created = requests;
   try {
     return { result: send(), isWaiting };
   } finally {
-    unsubscribe(CHANNEL, note);
+    created = outer;
   }
 }

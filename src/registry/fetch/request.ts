@@ -6,15 +6,15 @@ export interface ServiceRequest {
   readonly method: string;
   readonly headers: Headers;
   readonly body: Body;
-  /** The arguments of the call, as the platform has parsed them into a Request. */
-  readonly source: Request;
+  /** The arguments of the call, as the platform has parsed them into a Request, or the defaults (see plainRequestOf). */
+  readonly source: Pick<Request, 'redirect' | 'mode' | 'integrity'> & { readonly signal: AbortSignal | undefined };
   /**
    * The first argument of fetch(). If it is a Request, it must stay referenced: once it is garbage-collected, it no
    * longer forwards the caller's abort to `source`.
    */
   readonly input: string | Request;
-  /** Options beyond the Fetch standard, such as undici's `dispatcher`. */
-  readonly extensions: object;
+  /** The options that are passed on unchanged. Some are beyond the Fetch standard, such as undici's `dispatcher`. */
+  readonly options: object;
 }
 
 /** The idempotent methods (RFC 9110, section 9.2.2), except TRACE, which fetch() does not allow. */
@@ -22,6 +22,31 @@ const IDEMPOTENT = new Set(['GET', 'HEAD', 'OPTIONS', 'PUT', 'DELETE']);
 const REDIRECTS = new Set([301, 302, 303, 307, 308]);
 const BODY_HEADERS = ['content-type', 'content-length', 'content-encoding', 'content-language', 'content-location'];
 const CREDENTIAL_HEADERS = ['authorization', 'proxy-authorization', 'cookie'];
+
+const PLAIN_METHODS = new Set(['GET', 'HEAD', 'OPTIONS', 'PUT', 'DELETE', 'POST', 'PATCH']);
+const PLAIN_OPTIONS = new Set(['method', 'headers', 'body']);
+const PLAIN_SOURCE = { redirect: 'follow', mode: 'cors', integrity: '', signal: undefined } as const;
+
+/**
+ * Takes the most common arguments of fetch() without building a Request, which is costly. Returns undefined for all
+ * others, and for invalid ones, which requestOf() then rejects as fetch() does.
+ */
+export function plainRequestOf(url: URL, input: string | Request, init: RequestInit = {}): ServiceRequest | undefined {
+  if (typeof input !== 'string' || !isPlainObject(init)) return undefined;
+  if (!Object.getOwnPropertyNames(init).every((key) => PLAIN_OPTIONS.has(key))) return undefined;
+  const { method = 'GET', headers: given = {}, body = null } = init;
+  if (!PLAIN_METHODS.has(method) || !(given instanceof Headers || isPlainObject(given))) return undefined;
+  if (body !== null && (typeof body !== 'string' || method === 'GET' || method === 'HEAD')) return undefined;
+  try {
+    return { url, method, headers: new Headers(init.headers), body, source: PLAIN_SOURCE, input, options: {} };
+  } catch {
+    return undefined;
+  }
+}
+
+function isPlainObject(value: unknown): boolean {
+  return value !== null && Object.getPrototypeOf(value) === Object.prototype;
+}
 
 /**
  * Parses and checks the arguments of fetch(). They are copied before the first await, so later changes by the caller
@@ -34,6 +59,7 @@ export async function requestOf(url: URL, input: string | Request, init?: Reques
   // A Request has no getter for its dispatcher. Node 20 and 22 keep it under a symbol.
   const symbol = Object.getOwnPropertySymbols(source).find(({ description }) => description === 'dispatcher');
   if (symbol) extensions['dispatcher'] = Reflect.get(source, symbol);
+  const { cache, credentials, keepalive, mode, referrer, referrerPolicy } = source;
   return {
     url,
     method: source.method,
@@ -41,15 +67,13 @@ export async function requestOf(url: URL, input: string | Request, init?: Reques
     body: await bodyOf(source, init?.body),
     source,
     input,
-    extensions,
+    options: { cache, credentials, keepalive, mode, referrer, referrerPolicy, ...extensions, duplex: 'half' },
   };
 }
 
 /** The options for one exchange with one server. Redirects and `integrity` are left to the caller. */
-export function initOf({ method, headers, body, source, extensions }: ServiceRequest): RequestInit {
-  const { cache, credentials, keepalive, mode, referrer, referrerPolicy } = source;
-  const unchanged = { cache, credentials, keepalive, mode, referrer, referrerPolicy } as RequestInit;
-  return { ...unchanged, ...extensions, method, headers, body, duplex: 'half', redirect: 'manual' };
+export function initOf({ method, headers, body, options }: ServiceRequest, signal: AbortSignal): RequestInit {
+  return { ...options, method, headers, body, redirect: 'manual', signal };
 }
 
 /** Returns the same request, changed so that its connection is closed afterwards. */
@@ -65,7 +89,7 @@ export function isIdempotent({ method }: ServiceRequest): boolean {
 
 /** True when the body is a stream, which can be read and sent only once. */
 export function hasStreamBody({ body }: ServiceRequest): boolean {
-  return body !== null && 'getReader' in body;
+  return body !== null && typeof body !== 'string' && 'getReader' in body;
 }
 
 /** True when the response is a redirect that we must handle, and false when it goes to the caller as it is. */

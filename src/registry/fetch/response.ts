@@ -20,6 +20,11 @@ export function afterBody({ body }: Response, listener: BodyListener): void {
   });
 }
 
+/** Calls `listener` in the next turn of the event loop, unless somebody has begun to read the body by then. */
+export function unlessReading({ body }: Response, listener: () => void): void {
+  if (body !== null) setImmediate(() => body.locked || listener());
+}
+
 /** Makes `response.redirected` return true, on the response and on all its clones. */
 export function asRedirected(response: Response): Response {
   const clone = response.clone.bind(response);

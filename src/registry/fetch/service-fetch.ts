@@ -13,13 +13,14 @@ import {
   initOf,
   isIdempotent,
   isRedirect,
+  plainRequestOf,
   redirected,
   requestOf,
   type ServiceRequest,
   urlOf,
   withoutKeepAlive,
 } from './request.ts';
-import { afterBody, asRedirected, checkIntegrity } from './response.ts';
+import { afterBody, asRedirected, checkIntegrity, unlessReading } from './response.ts';
 
 /** Maximum number of times that one request is sent. More tries would multiply the load during an outage. */
 export const TRIES_MAX = 3;
@@ -38,6 +39,12 @@ interface Responder {
   readonly upstream: Upstream<unknown>;
   /** The origins of the service and of the instance. */
   readonly origins: readonly string[];
+}
+
+/** A response whose body may still be on its way. Call `release` when the body has ended. */
+interface Exchange {
+  readonly response: Response;
+  readonly release: () => void;
 }
 
 /** A fetch() that sends a URL like `http://web.service.hearsay/` to an instance of that service (docs/recipes.md). */
@@ -61,7 +68,7 @@ export class ServiceFetch {
     const given = input instanceof Request ? input : String(input);
     const url = urlOf(typeof given === 'string' ? given : given.url);
     if (!url?.hostname.endsWith(SERVICE_SUFFIX)) return globalFetch(input, init);
-    const request = await requestOf(url, given, init);
+    const request = plainRequestOf(url, given, init) ?? (await requestOf(url, given, init));
     const beganMs = performance.now();
     const response = await this.#follow(request).finally(() => this.#record(url.hostname, performance.now() - beganMs));
     if (request.source.integrity) await checkIntegrity(response, request.source.integrity);
@@ -78,7 +85,7 @@ export class ServiceFetch {
     let responder: Responder | undefined;
     for (let redirects = 0; redirects <= REDIRECTS_MAX; redirects++) {
       const { url, source } = request;
-      source.signal.throwIfAborted();
+      source.signal?.throwIfAborted();
       let response: Response;
       // Resolve a service's host name only for the original URL, or for a redirect from an instance (`responder`). A
       // foreign host must not be able to redirect a request to a service.
@@ -86,7 +93,9 @@ export class ServiceFetch {
         [response, responder] = await this.#balance(request);
       } else {
         if (!responder?.origins.includes(url.origin)) responder = undefined;
-        response = await this.#send(request, responder);
+        const exchange = await this.#send(request, responder);
+        response = exchange.response;
+        afterBody(response, exchange.release);
       }
       if (!isRedirect(request, response)) return redirects === 0 ? response : asRedirected(response);
       await response.body?.cancel().catch(() => undefined);
@@ -106,13 +115,13 @@ export class ServiceFetch {
       try {
         const url = new URL(`${protocol}//${formatHostPort(instance.host, instance.port)}${href.slice(origin.length)}`);
         const responder = { instance, upstream, origins: [origin, url.origin] };
-        const response = await this.#send({ ...request, url }, responder);
-        this.#report(call, response, request.source.signal);
-        return [response, responder];
+        const exchange = await this.#send({ ...request, url }, responder);
+        this.#report(call, upstream, exchange, request.source.signal);
+        return [exchange.response, responder];
       } catch (error) {
-        const failure = request.source.signal.aborted ? 'aborted' : failureOf(error);
+        const failure = request.source.signal?.aborted ? 'aborted' : failureOf(error);
         // Count an abort as a failure, because many clients implement their timeout as an abort without a reason.
-        if (failure === 'aborted') this.#outliers.failed(call);
+        if (failure === 'aborted') this.#outliers.failed(call, upstream.candidates());
         else if (failure === 'caller') call.end();
         else call.failed();
         const isSafe =
@@ -136,16 +145,28 @@ export class ServiceFetch {
     recorder.add(ms);
   }
 
-  #report(call: Call<unknown>, response: Response, signal: AbortSignal): void {
+  #report(
+    call: Call<unknown>,
+    upstream: Upstream<unknown>,
+    { response, release }: Exchange,
+    signal?: AbortSignal,
+  ): void {
     if (response.status >= 500) {
-      this.#outliers.failed(call);
+      this.#outliers.failed(call, upstream.candidates());
+      afterBody(response, release);
       return;
     }
     // Record a success now, because the caller may never read the body. That resets the instance's count of consecutive
     // failures, so keep the old count in `streak`. If reading the body times out later, restore the count plus one.
     const streak = this.#outliers.succeeded(call);
+    // The call is load until its body ends. An unread body ends only when it is garbage-collected, which says nothing
+    // about the instance.
+    unlessReading(response, call.ok);
     afterBody(response, (wasReading) => {
-      if (wasReading && signal.reason?.name === 'TimeoutError') this.#outliers.failed(call, streak + 1);
+      release();
+      if (wasReading && signal?.reason?.name === 'TimeoutError')
+        this.#outliers.failed(call, upstream.candidates(), streak + 1);
+      else call.ok();
     });
   }
 
@@ -153,33 +174,32 @@ export class ServiceFetch {
    * Sends the request once. Until the response's body has ended, the exchange is aborted when the caller aborts or the
    * instance's member dies.
    */
-  async #send(request: ServiceRequest, to: Responder | undefined): Promise<Response> {
+  async #send(request: ServiceRequest, to: Responder | undefined): Promise<Exchange> {
     // Open a separate watch that aborts when the instance's member dies. The balancer's `call.signal` would not do: it
-    // stops watching at call.ok(), when the headers arrive, but the body may still stall after that.
+    // stops watching when the call ends, but a body that is read later may still stall.
     const watch = to?.upstream.watch(to.instance);
     const controller = watch?.controller ?? new AbortController();
-    const abort = (): void => controller.abort(request.source.signal.reason);
-    request.source.signal.addEventListener('abort', abort);
+    const abort = (): void => controller.abort(request.source.signal?.reason);
+    request.source.signal?.addEventListener('abort', abort);
     const release = (): void => {
       watch?.release();
-      request.source.signal.removeEventListener('abort', abort);
+      request.source.signal?.removeEventListener('abort', abort);
     };
     // Several workers can share the instance's port. Avoid keep-alive while one of them drains: any connection to that
     // port may lead to the draining worker, which is about to close its idle connections.
-    const init = initOf(to && this.#isPortDraining(to.instance) ? withoutKeepAlive(request) : request);
-    const { result, isWaiting } = dispatched(request.url, async () =>
-      globalFetch(request.url.href, { ...init, signal: controller.signal }),
+    const init = initOf(
+      to && this.#isPortDraining(to.instance) ? withoutKeepAlive(request) : request,
+      controller.signal,
     );
+    const { result, isWaiting } = dispatched(request.url, async () => globalFetch(request.url.href, init));
     try {
-      const response = await result;
-      afterBody(response, release);
-      return response;
+      return { response: await result, release };
     } catch (error) {
       release();
       // If the member was declared dead while the request was still connecting, the request counts as unsent and can be
       // retried. This is usual for a dead machine: it does not refuse connections, so the dead declaration arrives
       // before the connect timeout.
-      if (controller.signal.aborted && !request.source.signal.aborted && isWaiting()) markUnsent(error);
+      if (controller.signal.aborted && !request.source.signal?.aborted && isWaiting()) markUnsent(error);
       throw error;
     }
   }
