@@ -197,6 +197,10 @@ alarms: build ## The lateness of alarms on PostgreSQL: single, 10,000 at once, a
 	@node scripts/interop.mjs --prepare postgres
 	@NODE_OPTIONS=--expose-gc $(NODE_TS) bench/alarms.ts $(ARGS)
 
+discovery-speed: build ## The agent beside Consul with 10,000 instances, and registry.fetch beside fetch (3 minutes; installs Consul)
+	@node scripts/interop.mjs --prepare ecosystem
+	@$(NODE_TS) bench/discovery/main.ts $(ARGS)
+
 watchers: build ## An agent with 2,000 blocking queries under unrelated writes: CPU time, DNS latency (3 minutes; ARGS=--data-dir)
 	@$(NODE_TS) bench/watchers.ts $(ARGS)
 

@@ -15,7 +15,7 @@ const agent = {
   cluster,
   catalog: new Catalog(cluster),
   shards: { all: [] },
-  services: { follow: () => undefined },
+  services: { follow: () => undefined, followOutputs: () => undefined },
   kv: { follow: () => undefined },
   settings: {},
   version: '',

@@ -132,6 +132,7 @@ function release(): Check[] {
 
     // These suites share installations, so they run in turn.
     ...[...RELEASE_SUITES, 'flags', 'restarts', 'settled', 'shutdown'].map((name) => suite(name, 'timed', tests)),
+    row('tiny-discovery-speed', 'timed', 20, make('discovery-speed BENCH_SMOKE=1'), product),
     row('platforms', 'timed', 45, make('platforms'), tests),
     row('test-arm', 'timed', 20, make('test-arm'), tests),
     row('kv-soak', 'timed', 10, make('kv-soak', '--minutes 1'), product),
@@ -151,6 +152,7 @@ function figures(): Check[] {
     figure('bench', 'alone', [...MEMBERSHIP, ...MAPS, 'src/cluster', 'src/transport'], '', 'program'),
     figure('detection', 'alone', [...MEMBERSHIP, 'src/loadtest', 'src/transport'], '--runs 3'),
     figure('map-speed', 'alone', MAPS),
+    figure('discovery-speed', 'alone', [...MAPS, 'src/agent']),
     figure('pubsub', 'alone', MESSAGES),
     figure('services', 'alone', [...MEMBERSHIP, ...MAPS], '--instances 1000', 'founding-sockets'),
     // Its table has the CPU time of the simulation.

@@ -29,7 +29,15 @@ const members = Array.from({ length: 20 }, (_, i) => ({
   status: 'alive',
   tags: { role: 'web', text: 'x'.repeat(300) },
 }));
-const instances = members.map(({ name, host }, i) => ({ member: name, host, port: 8000 + i, weight: 1, tags: ['v2'] }));
+const instances = members.map(({ name, host }, i) => ({
+  member: name,
+  host,
+  port: 8000 + i,
+  weight: 1,
+  tags: ['v2'],
+  health: 'passing',
+  since: 1,
+}));
 
 /** A copy that is no Buffer, because slice() of a Buffer copies nothing. */
 function withDots(packet) {
@@ -49,7 +57,7 @@ export class DnsTarget {
     new Names(
       { members: () => members },
       {
-        registry: { instances: (name) => (name === 'web' ? instances : []), all: () => instances, allNames: ['web'] },
+        registry: { listed: (name) => (name === 'web' ? instances : []), allNames: ['web'] },
         spellingsOf: () => [],
       },
       { now: () => 0 },

@@ -7,7 +7,7 @@ import { withOneTimer } from '../one-timer.ts';
 
 const WAIT_DEFAULT_MS = 300_000;
 const WAIT_MAX_MS = 600_000;
-/** Changes within this time are coalesced into one wake-up of a client, ms. */
+/** A change wakes a query's clients at once. Further changes within this time are coalesced into one wake-up, ms. */
 const QUIET_MS = 100;
 /** Maximum number of queries whose index is remembered, besides those that a client is waiting on. */
 export const QUERIES_KEPT = 4096;
@@ -18,6 +18,7 @@ export const QUERIES_KEPT = 4096;
  * A KV key may contain this character, but at worst that makes us read an unchanged answer again.
  */
 const END = '\0';
+const NO_INPUTS: readonly unknown[] = [];
 
 /** What a client asks for. */
 export interface BlockingQuery<T = unknown> {
@@ -27,13 +28,19 @@ export interface BlockingQuery<T = unknown> {
   readonly isPrefix?: boolean;
   /** Distinguishes queries that have the same subject but different request options. */
   readonly variant?: string;
+  /** If it throws, the request and all waiting requests fail with that error. */
   readonly read: () => T;
+  /**
+   * For values that the answer depends on, but that change without a notice(). Each request compares them by identity
+   * with those of the cached answer.
+   */
+  readonly inputs?: () => readonly unknown[];
   /** Derives an index from the answer, where that is possible. The index may grow while the answer is unchanged. */
   readonly indexOf?: (answer: T) => number | undefined;
   /** Replaces `subject` while the answer is an empty list: waiting clients then watch this subject instead. */
   readonly subjectWhenEmpty?: string;
   /** Writes the answer. Default JSON.stringify(). */
-  readonly toJson?: (answer: T) => string;
+  readonly toJson?: (answer: T) => string | Buffer;
 }
 
 /** The answer to a query, shared by all its clients. */
@@ -45,9 +52,16 @@ interface Topic {
   otherIndex: number | undefined;
   /** The values of `?index=` that mean that a client has the current answer. Its request then waits for a change. */
   accepted: readonly number[];
-  /** The value of #changes when the answer was read. */
-  readAt: number;
-  readonly waiting: Set<() => void>;
+  /** True when the answer must be read again before it is used. */
+  isStale: boolean;
+  inputs: readonly unknown[];
+  /** Its key in #watched. */
+  prefix: string;
+  /** True while a call of #look() is scheduled. */
+  isDue: boolean;
+  /** The time of the last #look(). */
+  lookedMs: number;
+  readonly waiting: Set<(error?: unknown) => void>;
 }
 
 type Answer = HttpResponse & { readonly body: Uint8Array };
@@ -66,12 +80,11 @@ export const BLOCKING = {
 export class BlockingQueries {
   readonly #clock: Clock;
   readonly #topics = new Map<string, Topic>();
-  /** The topics that have waiting clients, indexed by the prefix of the subjects that can change their answer. */
+  /**
+   * The topics by the prefix of the subjects that can change their answer. notice() takes a topic out until its answer
+   * is read again, so that a burst of changes visits it only once.
+   */
   readonly #watched = new PrefixIndex<Topic>();
-  /** Subjects that have changed and are not processed yet. */
-  readonly #changed = new Set<string>();
-  /** Counts the calls of notice(). A cached answer is recomputed only after this count has grown. */
-  #changes = 0;
 
   constructor(clock: Clock) {
     this.#clock = withOneTimer(clock);
@@ -91,16 +104,32 @@ export class BlockingQueries {
 
   /** Reports that a subject, such as `service/web`, may have changed. */
   notice(what: string): void {
-    this.#changes++;
-    if (this.#changed.size === 0) this.#clock.after(QUIET_MS, () => this.#look());
-    this.#changed.add(what);
+    this.#watched.match(what + END, (topic) => {
+      topic.isStale = true;
+      this.#watched.delete(topic.prefix, topic);
+      if (topic.waiting.size === 0 || topic.isDue) return;
+      topic.isDue = true;
+      // Never look synchronously, because the caller may be in the middle of a change.
+      if (this.#clock.now() - topic.lookedMs >= QUIET_MS) this.#clock.soon(() => this.#look(topic));
+      else this.#clock.after(QUIET_MS, () => this.#look(topic));
+    });
   }
 
-  #look(): void {
-    const affected = new Set<Topic>();
-    for (const what of this.#changed) this.#watched.match(what + END, (topic) => affected.add(topic));
-    this.#changed.clear();
-    for (const topic of affected) this.#refresh(topic);
+  /** Like notice(), for a change that the next request must see, but that is not worth waking anybody. */
+  expire(what: string): void {
+    this.#watched.match(what + END, (topic) => {
+      topic.isStale = true;
+    });
+  }
+
+  #look(topic: Topic): void {
+    topic.isDue = false;
+    topic.lookedMs = this.#clock.now();
+    try {
+      if (topic.waiting.size > 0) this.#refresh(topic);
+    } catch (error) {
+      for (const wake of [...topic.waiting]) wake(error);
+    }
   }
 
   #topic<T>(blockingQuery: BlockingQuery<T>): Topic {
@@ -111,7 +140,11 @@ export class BlockingQueries {
       index: 0,
       otherIndex: undefined,
       accepted: [],
-      readAt: -1,
+      isStale: true,
+      inputs: NO_INPUTS,
+      prefix: '',
+      isDue: false,
+      lookedMs: Number.NEGATIVE_INFINITY,
       waiting: new Set(),
     };
     // Move it to the end, so that the map is in least-recently-used order.
@@ -128,7 +161,10 @@ export class BlockingQueries {
   #forgetOldest(): void {
     for (const [name, topic] of [...take(this.#topics, 4)]) {
       this.#topics.delete(name);
-      if (topic.waiting.size === 0) return;
+      if (topic.waiting.size === 0) {
+        this.#watched.delete(topic.prefix, topic);
+        return;
+      }
       this.#topics.set(name, topic);
     }
   }
@@ -138,12 +174,18 @@ export class BlockingQueries {
    * because clients would then start from scratch.
    */
   #refresh(topic: Topic): void {
-    if (topic.readAt === this.#changes) return;
-    topic.readAt = this.#changes;
+    const inputs = topic.blockingQuery.inputs?.() ?? NO_INPUTS;
+    if (!topic.isStale && inputs.every((input, i) => input === topic.inputs[i])) return;
     const { read, indexOf, toJson = JSON.stringify } = topic.blockingQuery;
     const answer = read();
-    const body = Buffer.from(toJson(answer));
+    const json = toJson(answer);
+    const body = typeof json === 'string' ? Buffer.from(json) : json;
     const own = indexOf?.(answer);
+    topic.isStale = false;
+    topic.inputs = inputs;
+    this.#watched.delete(topic.prefix, topic);
+    topic.prefix = watchedPrefixOf(topic.blockingQuery, body);
+    this.#watched.add(topic.prefix, topic);
     if (topic.index > 0 && topic.body.equals(body) && own === topic.otherIndex) return;
     const before = topic.otherIndex ?? 0;
     topic.body = body;
@@ -157,26 +199,22 @@ export class BlockingQueries {
   }
 
   #change(topic: Topic, waitMs: number, caller: HttpCaller): Promise<Answer> {
-    // The prefix depends on the current answer, but it cannot become outdated while a client waits, because a changed
-    // answer wakes all waiting clients. So finish() can safely use the same prefix to stop watching.
-    const prefix = watchedPrefixOf(topic);
-    this.#watched.add(prefix, topic);
-    return new Promise((resolve) => {
-      const finish = (): void => {
+    return new Promise((resolve, reject) => {
+      const finish = (error?: unknown): void => {
         cancel();
-        if (topic.waiting.delete(finish) && topic.waiting.size === 0) this.#watched.delete(prefix, topic);
-        resolve(answerOf(topic));
+        topic.waiting.delete(finish);
+        if (error) reject(error);
+        else resolve(answerOf(topic));
       };
-      const cancel = this.#clock.after(waitMs, finish);
+      const cancel = this.#clock.after(waitMs, () => finish());
       topic.waiting.add(finish);
-      caller.onGone = finish;
+      caller.onGone = () => finish();
     });
   }
 }
 
-function watchedPrefixOf(topic: Topic): string {
-  const { subject, subjectWhenEmpty = subject, isPrefix } = topic.blockingQuery;
-  return (isEmptyList(topic) ? subjectWhenEmpty : subject) + (isPrefix ? '' : END);
+function watchedPrefixOf({ subject, subjectWhenEmpty = subject, isPrefix }: BlockingQuery, body: Buffer): string {
+  return (isEmptyList({ body }) ? subjectWhenEmpty : subject) + (isPrefix ? '' : END);
 }
 
 export function isEmptyList({ body }: { readonly body: Uint8Array }): boolean {

@@ -4,7 +4,7 @@ import type { AgentContext } from '../context.ts';
 import { HttpError, json } from '../http/answers.ts';
 import type { Route } from '../http/port.ts';
 import { isOn } from '../http/query.ts';
-import type { ServiceState } from '../services/service-health.ts';
+import { type ServiceState, shownStatusOf } from '../services/service-health.ts';
 import type { CheckOutput, ServiceDetails, ServiceInstance, ServiceSummary } from '../view/messages.ts';
 import { refusing } from './actions.ts';
 
@@ -61,7 +61,8 @@ export function serviceRoutes({ cluster, catalog, log }: AgentContext): readonly
         refusing(async () => {
           const registry = await catalog.open();
           const id = params['id'] as string;
-          const instance = catalog.instances.find((one) => one.id === id);
+          const members = cluster.members({ all: true }).filter(({ name }) => id.startsWith(`${name}/`));
+          const instance = members.flatMap(({ name }) => catalog.servicesOf(name)).find((one) => one.id === id);
           if (!instance) throw new HttpError(404, `There is no service instance ${JSON.stringify(id)}.`);
           return json({ output: await registry.explain(instance) } satisfies CheckOutput);
         }),
@@ -99,6 +100,7 @@ function instancesOf({ instances, lost }: ServiceState): ServiceInstance[] {
   return all.sort((a, b) => ORDER.indexOf(a.status) - ORDER.indexOf(b.status) || (a.id < b.id ? -1 : 1));
 }
 
-export function toInstance({ id, name, member, host, port, status, since, tags }: Instance): ServiceInstance {
-  return { service: name, id, member, address: host, port, status, since, tags };
+export function toInstance(instance: Instance): ServiceInstance {
+  const { id, name, member, host, port, since, tags } = instance;
+  return { service: name, id, member, address: host, port, status: shownStatusOf(instance), since, tags };
 }

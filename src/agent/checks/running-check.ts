@@ -14,6 +14,12 @@ const ALIAS_MS = 1000;
 
 type AliasWay = Extract<CheckWay, { readonly type: 'alias' }>;
 
+/** What the previous run of the agent has saved about a check. Its last status is in the definition. */
+export interface SavedCheck {
+  /** For a TTL check: when its status was last reported, ms since 1970. */
+  readonly reportedAt?: number | undefined;
+}
+
 /** What all checks of an agent share. */
 export class CheckHost {
   /** A clock that uses one system timer for all checks. */
@@ -21,8 +27,8 @@ export class CheckHost {
   readonly scripts = new Slots(SCRIPTS_MAX);
   readonly connections = new Slots(CONNECTIONS_MAX);
   readonly statusOf: (way: AliasWay) => CheckResult;
-  /** Called for each result. `isNew` is true when the status has changed. */
-  readonly changed: (check: RunningCheck, isNew: boolean) => void;
+  /** Called for each result. `isNew` is true when the status has changed, and `hasNewOutput` when the output has. */
+  readonly changed: (check: RunningCheck, isNew: boolean, hasNewOutput: boolean) => void;
   /** Called when a check has been critical for so long that its service must be deregistered. */
   readonly givenUp: (check: RunningCheck) => void;
 
@@ -46,17 +52,18 @@ export class RunningCheck {
   /** For a TTL check: when its status was last reported. */
   #reportedMs: number;
   #isSecond = true;
-  #forgetNext = (): void => undefined;
+  /** Cancels the timer for the next run or for the TTL. undefined during a run. */
+  #forgetNext: (() => void) | undefined;
   #forgetGivingUp = (): void => undefined;
 
   /** `before` is the check that this one replaces. Its result applies until this check has a result of its own. */
-  constructor(definition: CheckDefinition, host: CheckHost, before?: Pick<RunningCheck, 'status' | 'output'>) {
+  constructor(definition: CheckDefinition, host: CheckHost, before?: RunningCheck) {
     this.definition = definition;
     this.#host = host;
     this.#status = before?.status ?? definition.status;
     this.output = before?.output ?? '';
+    if (before) this.#failures = before.#failures;
     this.#reportedMs = host.clock.now();
-    this.#watchCritical();
   }
 
   get status(): CheckStatus {
@@ -70,20 +77,48 @@ export class RunningCheck {
   }
 
   /**
-   * Starts the check. For a TTL check that is restored after a restart of the agent, `reportedAt` is the wall-clock
-   * time of its last report, so that the TTL keeps counting from then.
+   * Starts the check. After a restart of the agent, a TTL keeps counting from the last report. A check that the agent
+   * runs is critical until it has a result, because its program may not have survived the restart.
    */
-  start(reportedAt = Number.POSITIVE_INFINITY): void {
-    const { way } = this.definition;
+  start(saved?: SavedCheck): void {
+    const { way, successBeforePassing } = this.definition;
+    if (saved && way.type !== 'ttl' && this.#status !== 'critical') {
+      this.#status = 'critical';
+      // It had reached its threshold before the restart, so one success is enough.
+      this.#successes = successBeforePassing;
+    }
+    this.#watchCritical();
     if (way.type === 'fixed') return;
-    this.#reportedMs -= Math.max(0, this.#host.clock.wallMs() - reportedAt);
+    this.#reportedMs -= Math.max(0, this.#host.clock.wallMs() - (saved?.reportedAt ?? Number.POSITIVE_INFINITY));
     if (way.type === 'ttl') this.#expire(way.ttlMs);
     else void this.#run(way);
   }
 
+  /** Whether a definition describes this check. The initial status is ignored, because it no longer applies. */
+  isDefinedBy(definition: CheckDefinition): boolean {
+    return JSON.stringify({ ...definition, status: '' }) === JSON.stringify({ ...this.definition, status: '' });
+  }
+
+  /**
+   * Handles an unchanged registration, which keeps the status and the counters. It may come from a program that has
+   * just restarted, so a check that does not pass runs at once, and its time until deregistration starts again.
+   */
+  renew({ status }: CheckDefinition): void {
+    const { way } = this.definition;
+    this.#watchCritical();
+    if (way.type === 'fixed') return;
+    if (way.type === 'ttl') {
+      // Some programs repeat a registration with `Status: passing` as their heartbeat.
+      if (status !== 'critical') this.#reportedMs = this.#host.clock.now();
+    } else if (this.#status !== 'passing' && this.#forgetNext) {
+      this.#forgetNext();
+      void this.#run(way);
+    }
+  }
+
   stop(): void {
     this.#end.abort();
-    this.#forgetNext();
+    this.#forgetNext?.();
     this.#forgetGivingUp();
   }
 
@@ -96,6 +131,7 @@ export class RunningCheck {
   async #run(way: Exclude<CheckWay, { readonly type: 'ttl' | 'fixed' }>): Promise<void> {
     const { clock, statusOf } = this.#host;
     const startedAt = clock.now();
+    this.#forgetNext = undefined;
     if (way.type === 'alias') {
       const { status, output } = statusOf(way);
       this.#set(status, output);
@@ -140,15 +176,16 @@ export class RunningCheck {
     this.#successes = 0;
     this.#failures++;
     if (this.#failures >= failuresBeforeCritical) this.#set('critical', output);
-    else this.#set(this.#failures >= failuresBeforeWarning ? 'warning' : this.#status, output);
+    else if (this.#status === 'passing' && this.#failures >= failuresBeforeWarning) this.#set('warning', output);
+    else this.#set(this.#status, output);
   }
 
   #set(status: CheckStatus, output: string): void {
+    const [isNew, hasNewOutput] = [status !== this.#status, output !== this.output];
     this.output = output;
-    const isNew = status !== this.#status;
     this.#status = status;
     if (isNew) this.#watchCritical();
-    this.#host.changed(this, isNew);
+    this.#host.changed(this, isNew, hasNewOutput);
   }
 
   #watchCritical(): void {

@@ -9,6 +9,7 @@ import { type LocalService, worstOf } from '../services/local-services.ts';
 import { answerList, type ConsulContext, FILTER } from './asked.ts';
 import { filtered } from './filter.ts';
 import { toAgentService, toCheck } from './shapes.ts';
+import { LOCAL } from './subjects.ts';
 
 const CHOSEN = { filter: FILTER.filter };
 /** The HTTP status for each check status. It matters because load balancers read only the HTTP status, not the body. */
@@ -120,7 +121,7 @@ export function localRoutes(context: ConsulContext): readonly Route[] {
           const found = services.service(id);
           return found ? toService(found.definition) : null;
         };
-        const answer = await answerList(context, request, { subject: 'local', variant: id, read });
+        const answer = await answerList(context, request, { subject: LOCAL, variant: id, read });
         const service = read();
         if (!service) throw unknownService(id);
         return {

@@ -4,12 +4,14 @@ import type { AgentContext } from '../context.ts';
 import { HttpError } from '../http/answers.ts';
 import type { HttpRequest, HttpResponse } from '../http/port.ts';
 import { isOn } from '../http/query.ts';
-import { filterOf } from './filter.ts';
+import { filtered } from './filter.ts';
+import type { Proximity } from './proximity.ts';
 import { assertDatacenter, datacenterIn } from './scope.ts';
 
 /** What the routes of Consul share. */
 export interface ConsulContext extends Pick<AgentContext, 'cluster' | 'catalog' | 'services' | 'kv' | 'log'> {
   readonly blocking: BlockingQueries;
+  readonly proximity: Proximity;
   /** True when a read with `?consistent` is answered like any other read, instead of being refused. */
   readonly consistentAsStale: boolean;
 }
@@ -58,11 +60,8 @@ export function answerFiltered<T extends object>(
   request: HttpRequest,
   blockingQuery: BlockingQuery<readonly T[]>,
 ): ReturnType<typeof answerList> {
-  const filter = filterOf(request.query);
-  if (!filter) return answerList(context, request, blockingQuery);
-  const [first] = blockingQuery.read();
-  if (first) filter.assertFits(first);
-  return answerList(context, request, { ...blockingQuery, read: () => blockingQuery.read().filter(filter.test) }, true);
+  const read = () => filtered(blockingQuery.read(), request.query);
+  return answerList(context, request, { ...blockingQuery, read }, true);
 }
 
 /** Whether a member matches `?dc=` and `?node-meta=role:web`. A member's tags correspond to Consul's node metadata. */
@@ -73,15 +72,4 @@ export function isChosenNode({ catalog }: ConsulContext, query: URLSearchParams,
     const [tag = '', ...value] = pair.split(':');
     return tags[tag] === value.join(':');
   });
-}
-
-/**
- * Whether `?near=` asks to sort by distance from this agent. Any other reference point is refused, because only the
- * distances from this agent are known without asking other members.
- */
-export function isNearFirst(query: URLSearchParams, self: string): boolean {
-  const near = query.get('near');
-  if (near === null || near === '') return false;
-  if (near === '_agent' || near === self) return true;
-  throw new HttpError(501, `near: only _agent is possible here. Ask the agent of ${near} instead.`);
 }

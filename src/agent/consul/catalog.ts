@@ -1,16 +1,15 @@
 import type { Instance, Member } from '../../index.ts';
+import type { Clock } from '../../util/clock.ts';
 import { json } from '../http/answers.ts';
-import type { HttpRequest, Route } from '../http/port.ts';
+import type { HttpRequest, HttpResponse, Route } from '../http/port.ts';
 import { isOn } from '../http/query.ts';
-import { answerFiltered, answerList, type ConsulContext, FILTER, isChosenNode, isNearFirst } from './asked.ts';
+import { answerFiltered, answerList, type ConsulContext, FILTER, isChosenNode } from './asked.ts';
 import { filtered, filterOf } from './filter.ts';
-import { toCatalogEntry, toNode, toService } from './shapes.ts';
+import { ServiceNames } from './service-names.ts';
+import { idOf, toCatalogEntry, toNode, toService } from './shapes.ts';
+import { CATALOG, NODES, SERVICES, serviceSubject } from './subjects.ts';
 
-/** An instance and its member. */
-interface Found {
-  readonly instance: Instance;
-  readonly node: Member;
-}
+const UUID = /^[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}$/i;
 
 type Service = ReturnType<typeof toService>;
 
@@ -20,40 +19,44 @@ export const CHOICE = {
   'node-meta': 'Only on members with this tag, such as role:web.',
 };
 
-/**
- * Returns the subject (see BlockingQueries) whose changes wake the blocking queries about a service. As in Consul,
- * letter case does not matter.
- */
-export function serviceSubject(name = ''): string {
-  return `service/${name.toLowerCase()}`;
-}
-
-/**
- * Returns a function that finds the instances which the request asks for. Each call of it gives the current instances.
- */
-export async function finder(context: ConsulContext, { query, params }: HttpRequest): Promise<() => Found[]> {
-  const { catalog, cluster } = context;
+/** Answers a blocking query for the instances of a service. `variant` names the shape that `toEntry` gives them. */
+export async function answerInstances(
+  context: ConsulContext,
+  request: HttpRequest,
+  variant: string,
+  toEntry: (instance: Instance, node: Member) => object,
+): Promise<HttpResponse> {
+  const { catalog, cluster, proximity } = context;
+  const { query, params } = request;
   await catalog.open();
+  proximity.assertPossible(query);
+  const order = await proximity.orderOf(query);
   const lower = (text: string): string => text.toLowerCase();
-  const [tags, near] = [query.getAll('tag').map(lower), isNearFirst(query, cluster.name)];
-  const isPassing = isOn(query, 'passing');
-  return () => {
-    const all = catalog.instancesOf(params['service'] as string, near);
-    return (near ? all : sorted(all)).flatMap((instance) => {
-      const node = cluster.member(instance.member);
-      const isChosen =
-        node &&
-        tags.every((tag) => instance.tags.some((one) => lower(one) === tag)) &&
-        isChosenNode(context, query, node) &&
-        (!isPassing || instance.ownStatus === 'passing');
-      return isChosen ? [{ instance, node }] : [];
-    });
-  };
+  const [tags, isPassing] = [query.getAll('tag').map(lower), isOn(query, 'passing')];
+  const read = () =>
+    order
+      .sort(catalog.instancesOf(params['service'] as string), ({ member }) => member)
+      .flatMap((instance) => {
+        const node = cluster.member(instance.member);
+        const isChosen =
+          node &&
+          tags.every((tag) => instance.tags.some((one) => lower(one) === tag)) &&
+          isChosenNode(context, query, node) &&
+          (!isPassing || instance.health === 'passing');
+        return isChosen ? [toEntry(instance, node)] : [];
+      });
+  const subject = serviceSubject(params['service']);
+  return answerFiltered(context, request, { subject, variant, inputs: () => [order.basis], read });
 }
 
 /** The routes under `/v1/catalog`, which list the members and services of the whole cluster. */
-export function catalogRoutes(context: ConsulContext): readonly Route[] {
-  const { catalog, cluster } = context;
+export function catalogRoutes(context: ConsulContext, clock: Clock): readonly Route[] {
+  const { catalog, cluster, proximity } = context;
+  /** An input of the answers about members, because no event tells when a failed member is forgotten. */
+  const members = (): unknown => cluster.members({ all: true });
+  const nodeOf = (nameOrId: string): Member | undefined =>
+    catalog.node(nameOrId) ??
+    (UUID.test(nameOrId) ? catalog.nodes.find((node) => idOf(node) === nameOrId.toLowerCase()) : undefined);
   const datacenterOf = ({ name }: Member): string => catalog.datacenterOf(name);
   /** Makes a route that answers with one member and its services. `none` is the answer for an unknown member. */
   const nodeRoute = (
@@ -70,23 +73,14 @@ export function catalogRoutes(context: ConsulContext): readonly Route[] {
     handle: async (request) => {
       await catalog.open();
       const { query, params } = request;
-      const servicesOf = ({ name }: Member): Service[] => sorted(catalog.servicesOf(name)).map(toService);
-      const find = (): Member | undefined => {
-        const node = catalog.node(params['node'] as string);
-        return node && isChosenNode(context, query, node) ? node : undefined;
-      };
-      const first = find();
-      // Apply the filter once and discard the result, so that an invalid filter throws now and not while the request
-      // waits.
-      filtered(first ? servicesOf(first) : [], query);
-      const isWanted = filterOf(query)?.test ?? (() => true);
       const read = () => {
-        const node = find();
-        return node
-          ? { Node: toNode(node, datacenterOf(node)), Services: show(servicesOf(node).filter(isWanted)) }
-          : none;
+        const node = nodeOf(params['node'] as string);
+        const isFound = node && isChosenNode(context, query, node);
+        const services = filtered(isFound ? catalog.servicesOf(node.name).map(toService) : [], query);
+        return isFound ? { Node: toNode(node, datacenterOf(node)), Services: show(services) } : none;
       };
-      return answerList(context, request, { subject: '', isPrefix: true, variant: request.path, read }, true);
+      const asked = { subject: CATALOG, isPrefix: true, variant: request.path, inputs: () => [members()], read };
+      return answerList(context, request, asked, true);
     },
   });
   return [
@@ -102,16 +96,20 @@ export function catalogRoutes(context: ConsulContext): readonly Route[] {
       path: '/v1/catalog/nodes',
       access: 'read',
       summary: 'Lists the members that have not left.',
-      query: { 'node-meta': CHOICE['node-meta'], ...FILTER },
-      handle: (request) =>
-        answerFiltered(context, request, {
-          subject: 'node/',
+      query: { near: CHOICE.near, 'node-meta': CHOICE['node-meta'], ...FILTER },
+      handle: async (request) => {
+        const order = await proximity.orderOf(request.query);
+        return answerFiltered(context, request, {
+          subject: NODES,
           isPrefix: true,
+          inputs: () => [members(), order.basis],
           read: () =>
-            catalog.nodes
+            order
+              .sort(catalog.nodes, ({ name }) => name)
               .filter((node) => isChosenNode(context, request.query, node))
               .map((node) => toNode(node, datacenterOf(node))),
-        }),
+        });
+      },
     },
     {
       method: 'GET',
@@ -127,14 +125,9 @@ export function catalogRoutes(context: ConsulContext): readonly Route[] {
           if (!node || !isChosenNode(context, request.query, node)) return false;
           return !filter || filter.test(toCatalogEntry(instance, node, datacenterOf(node)));
         };
-        const read = () =>
-          Object.fromEntries(
-            registry.allNames.flatMap((name) => {
-              const all = registry.all(name).filter(isWanted);
-              return all.length === 0 ? [] : [[name, [...new Set(all.flatMap(({ tags }) => tags))].sort()]];
-            }),
-          );
-        return answerList(context, request, { subject: 'service/', isPrefix: true, variant: 'names', read }, true);
+        const names = new ServiceNames(registry, clock, isWanted);
+        const asked = { subject: SERVICES, isPrefix: true, variant: 'names', read: () => names.read() };
+        return answerList(context, request, { ...asked, indexOf: () => names.index }, true);
       },
     },
     {
@@ -143,13 +136,8 @@ export function catalogRoutes(context: ConsulContext): readonly Route[] {
       access: 'read',
       summary: 'Lists the instances of a service, each with its member.',
       query: { ...CHOICE, ...FILTER },
-      handle: async (request) => {
-        const find = await finder(context, request);
-        return answerFiltered(context, request, {
-          subject: serviceSubject(request.params['service']),
-          read: () => find().map(({ instance, node }) => toCatalogEntry(instance, node, datacenterOf(node))),
-        });
-      },
+      handle: (request) =>
+        answerInstances(context, request, '', (instance, node) => toCatalogEntry(instance, node, datacenterOf(node))),
     },
     nodeRoute('node', 'Shows a member and its services by their ids. null: there is no such member.', null, (all) =>
       Object.fromEntries(all.map((service) => [service.ID, service])),
@@ -170,9 +158,4 @@ export function catalogRoutes(context: ConsulContext): readonly Route[] {
       }),
     ),
   ];
-}
-
-/** Sorts instances into the same order on every agent and at all times, so that an unchanged list looks unchanged. */
-export function sorted(instances: readonly Instance[]): readonly Instance[] {
-  return [...instances].sort((a, b) => (a.id < b.id ? -1 : 1));
 }

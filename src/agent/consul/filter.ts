@@ -55,6 +55,12 @@ export class Filter {
     }
   }
 
+  /** The entries that match. Throws like assertFits(). */
+  select<T extends object>(all: readonly T[]): readonly T[] {
+    if (all[0]) this.assertFits(all[0]);
+    return all.filter(this.test);
+  }
+
   #any(): Test {
     const tests = [this.#all()];
     while (this.#takes('or')) tests.push(this.#all());
@@ -130,9 +136,7 @@ export function filterOf(query: URLSearchParams): Filter | undefined {
 
 /** The entries that match `?filter=`. */
 export function filtered<T extends object>(all: readonly T[], query: URLSearchParams): readonly T[] {
-  const filter = filterOf(query);
-  if (filter && all[0]) filter.assertFits(all[0]);
-  return filter ? all.filter(filter.test) : all;
+  return filterOf(query)?.select(all) ?? all;
 }
 
 function refused(why: string): HttpError {

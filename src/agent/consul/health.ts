@@ -1,8 +1,12 @@
 import type { Instance, Member } from '../../index.ts';
-import type { Route } from '../http/port.ts';
+import type { HttpRequest, HttpResponse, Route } from '../http/port.ts';
 import { consulMetadataOf } from '../services/consul-metadata.ts';
-import { answerFiltered, type ConsulContext, FILTER, isChosenNode } from './asked.ts';
-import { CHOICE, finder, serviceSubject, sorted } from './catalog.ts';
+import { byMember } from '../services/member-instances.ts';
+import { isReachable } from '../services/reachable.ts';
+import { answerFiltered, answerList, type ConsulContext, FILTER, isChosenNode } from './asked.ts';
+import { answerInstances, CHOICE } from './catalog.ts';
+import { filterOf } from './filter.ts';
+import { MemberLists } from './member-lists.ts';
 import {
   type ConsulCheck,
   serviceIdOf,
@@ -13,17 +17,19 @@ import {
   toService,
   toServiceChecks,
 } from './shapes.ts';
+import { CATALOG, serviceSubject } from './subjects.ts';
 
 /** The checks of the whole cluster: `/v1/health`. */
 export function clusterHealthRoutes(context: ConsulContext): readonly Route[] {
-  const { catalog, cluster, services } = context;
+  const { catalog, cluster, services, proximity } = context;
+  const isAlive = (node: Member): boolean => isReachable(cluster.registry(), node);
 
   /**
    * Returns a member's node-level checks, beginning with the Serf check for whether it is alive. For this agent, all
    * its node-level checks follow. For another member, we know only whether it is in maintenance.
    */
-  const checksOfNode = (node: Member, instances: readonly Instance[], isStale = false): ConsulCheck[] => {
-    const serf = toSerfCheck(node, isStale);
+  const checksOfNode = (node: Member, instances: readonly Instance[]): ConsulCheck[] => {
+    const serf = toSerfCheck(node.name, isAlive(node));
     if (node.isSelf) return [serf, ...services.checksOf('').map((running) => toCheck(running, node.name))];
     const reason = instances.map((one) => consulMetadataOf(one).nodeMaintenance).find((one) => one !== undefined);
     return reason === undefined ? [serf] : [serf, toMaintenanceCheck(node.name, reason)];
@@ -34,35 +40,68 @@ export function clusterHealthRoutes(context: ConsulContext): readonly Route[] {
     return toServiceChecks(instance, local?.registration.problem ?? '', local?.definition.checks[0]?.way);
   };
 
-  const allChecks = (query: URLSearchParams): ConsulCheck[] => {
-    const byMember = new Map<string, Instance[]>();
-    for (const instance of sorted(catalog.instances)) {
-      const list = byMember.get(instance.member) ?? [];
-      byMember.set(instance.member, list);
-      list.push(instance);
-    }
-    return catalog.nodes.flatMap((node) => {
-      const instances = byMember.get(node.name) ?? [];
-      const isChosen = isChosenNode(context, query, node);
-      return isChosen ? [...checksOfNode(node, instances), ...instances.flatMap(checksOfInstance)] : [];
-    });
+  /** Answers with the wanted checks of the wanted members and of their instances. */
+  const answerChecks = async (
+    request: HttpRequest,
+    isWantedNode: (node: Member) => boolean,
+    isWanted: (check: ConsulCheck) => boolean,
+  ): Promise<HttpResponse> => {
+    await catalog.open();
+    const { query, path } = request;
+    const [order, filter, lists] = [await proximity.orderOf(query), filterOf(query), new MemberLists()];
+    const inputsOf = (node: Member) => [catalog.servicesOf(node.name), isAlive(node), node.isSelf && services.revision];
+    const checksOf = (node: Member): readonly ConsulCheck[] => {
+      const instances = catalog.servicesOf(node.name);
+      const checks = [...checksOfNode(node, instances), ...instances.flatMap(checksOfInstance)].filter(isWanted);
+      return filter?.select(checks) ?? checks;
+    };
+    const asked = {
+      subject: CATALOG,
+      isPrefix: true,
+      variant: path,
+      inputs: () => [cluster.members({ all: true }), order.basis],
+      read: () =>
+        order.sort(
+          catalog.nodes.filter((node) => isWantedNode(node) && isChosenNode(context, query, node)),
+          ({ name }) => name,
+        ),
+      toJson: (nodes: readonly Member[]) => lists.write(nodes, inputsOf, checksOf),
+    };
+    return answerList(context, request, asked, true);
   };
 
-  /** Makes a route that lists the checks whose `field` equals the path's parameter, ignoring letter case. */
-  const checksRoute = (path: string, field: 'Node' | 'ServiceName' | 'Status', summary: string): Route => ({
+  const answerServiceChecks = async (request: HttpRequest, service: string): Promise<HttpResponse> => {
+    await catalog.open();
+    const order = await proximity.orderOf(request.query);
+    const read = (): ConsulCheck[] => {
+      const instances = byMember(catalog.instancesOf(service));
+      const nodes = [...instances.keys()]
+        .sort()
+        .flatMap((name) => cluster.member(name) ?? [])
+        .filter((node) => isChosenNode(context, request.query, node));
+      return order
+        .sort(nodes, ({ name }) => name)
+        .flatMap(({ name }) => instances.get(name)?.flatMap(checksOfInstance) ?? []);
+    };
+    const asked = { subject: serviceSubject(service), variant: 'checks', inputs: () => [order.basis], read };
+    return answerFiltered(context, request, asked);
+  };
+
+  /** Makes a route that lists checks. `answer` gets the path's parameter in lower case. */
+  const checksRoute = (
+    path: string,
+    summary: string,
+    query: object,
+    answer: (request: HttpRequest, wanted: string) => Promise<HttpResponse>,
+  ): Route => ({
     method: 'GET',
     path: `/v1/health/${path}`,
     access: 'read',
     summary,
-    query: { 'node-meta': CHOICE['node-meta'], ...FILTER },
-    handle: async (request) => {
-      await catalog.open();
-      const [wanted] = Object.values(request.params).map((name) => name.toLowerCase());
-      const isAny = field === 'Status' && wanted === 'any';
-      const read = () => allChecks(request.query).filter((check) => isAny || check[field].toLowerCase() === wanted);
-      return answerFiltered(context, request, { subject: '', isPrefix: true, variant: request.path, read });
-    },
+    query: { ...query, 'node-meta': CHOICE['node-meta'], ...FILTER },
+    handle: (request) => answer(request, Object.values(request.params).join().toLowerCase()),
   });
+  const [near, always] = [{ near: CHOICE.near }, () => true];
 
   return [
     {
@@ -71,23 +110,22 @@ export function clusterHealthRoutes(context: ConsulContext): readonly Route[] {
       access: 'read',
       summary: 'Lists the instances of a service, each with its member and its health.',
       query: { passing: 'Only instances whose checks pass.', ...CHOICE, ...FILTER },
-      handle: async (request) => {
-        const find = await finder(context, request);
-        const read = () =>
-          find().map(({ instance, node }) => ({
-            Node: toNode(node, catalog.datacenterOf(node.name)),
-            Service: toService(instance),
-            Checks: [...checksOfNode(node, [instance], instance.isStale), ...checksOfInstance(instance)],
-          }));
-        return answerFiltered(context, request, {
-          subject: serviceSubject(request.params['service']),
-          variant: 'health',
-          read,
-        });
-      },
+      handle: (request) =>
+        answerInstances(context, request, 'health', (instance, node) => ({
+          Node: toNode(node, catalog.datacenterOf(node.name)),
+          Service: toService(instance),
+          Checks: [...checksOfNode(node, [instance]), ...checksOfInstance(instance)],
+        })),
     },
-    checksRoute('node/:node', 'Node', 'Lists the checks of a member and of its services.'),
-    checksRoute('checks/:service', 'ServiceName', 'Lists the checks of a service.'),
-    checksRoute('state/:state', 'Status', 'Lists all checks that are any, passing, warning or critical.'),
+    checksRoute('node/:node', 'Lists the checks of a member and of its services.', {}, (request, wanted) =>
+      answerChecks(request, ({ name }) => name.toLowerCase() === wanted, always),
+    ),
+    checksRoute('checks/:service', 'Lists the checks of a service.', near, answerServiceChecks),
+    checksRoute(
+      'state/:state',
+      'Lists all checks that are any, passing, warning or critical.',
+      near,
+      (request, wanted) => answerChecks(request, always, ({ Status }) => wanted === 'any' || Status === wanted),
+    ),
   ];
 }

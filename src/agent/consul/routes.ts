@@ -6,10 +6,12 @@ import type { Route } from '../http/port.ts';
 import { NOT_SAVED, warningHeaders } from '../system/saved-files.ts';
 import { localRoutes } from './agent.ts';
 import type { ConsulContext } from './asked.ts';
-import { catalogRoutes, serviceSubject } from './catalog.ts';
+import { catalogRoutes } from './catalog.ts';
 import { coordinateRoutes } from './coordinates.ts';
 import { clusterHealthRoutes } from './health.ts';
 import { kvRoutes } from './kv.ts';
+import { Proximity } from './proximity.ts';
+import { followSubjects } from './subjects.ts';
 
 /** Paths of Consul that hearsay will not have, and why. */
 const REFUSED: Readonly<Record<string, string>> = {
@@ -33,11 +35,12 @@ export function consulRoutes(agent: AgentContext, clock: Clock): readonly Route[
   const { cluster, catalog, services, kv, log } = agent;
   const blocking = new BlockingQueries(clock);
   const consistentAsStale = agent.settings['consistentAsStale']?.value === true;
-  const context: ConsulContext = { cluster, catalog, services, kv, log, blocking, consistentAsStale };
-  follow(context);
+  const proximity = new Proximity(cluster, clock);
+  const context: ConsulContext = { cluster, catalog, services, kv, log, blocking, proximity, consistentAsStale };
+  followSubjects(context);
   return [
     ...localRoutes(context).map((route) => (route.method === 'GET' ? route : saving(route, context))),
-    ...catalogRoutes(context),
+    ...catalogRoutes(context, clock),
     ...clusterHealthRoutes(context),
     ...kvRoutes(context, clock),
     ...coordinateRoutes(context),
@@ -79,14 +82,4 @@ function refusals(path: string, why: string): readonly Route[] {
       throw new HttpError(501, why);
     },
   }));
-}
-
-/** Subscribes to changes of services and members, and wakes the blocking queries that each change affects. */
-function follow({ catalog, cluster, services, blocking }: ConsulContext): void {
-  services.follow(() => blocking.notice('local'));
-  void catalog.whenOpened.then((registry) => registry.follow((name) => blocking.notice(serviceSubject(name))));
-  void (async () => {
-    for await (const event of cluster.events({ capacity: 1024 }))
-      if ('member' in event) blocking.notice(`node/${event.member.name}`);
-  })();
 }

@@ -28,6 +28,14 @@ export function nodeIdOf(name: string): string {
   return hex.replace(/^(.{8})(.{4})(.{4})(.{4})(.{12}).*/, '$1-$2-$3-$4-$5');
 }
 
+const ids = new WeakMap<Member, string>();
+
+/** A cached nodeIdOf(), because a list repeats its members. */
+export function idOf(member: Member): string {
+  if (!ids.has(member)) ids.set(member, nodeIdOf(member.name));
+  return ids.get(member) as string;
+}
+
 /** The tags from which Consul's tools read the type, datacenter and version of a member. */
 export function consulTags(name: string, datacenter: string): Readonly<Record<string, string>> {
   const versions = { build: `${API_LEVEL}:hearsay`, vsn: '2', vsn_min: '2', vsn_max: '3' };
@@ -35,9 +43,10 @@ export function consulTags(name: string, datacenter: string): Readonly<Record<st
 }
 
 /** Converts a member to a node of Consul's catalog. */
-export function toNode({ name, host, tags }: Member, datacenter: string): object {
+export function toNode(member: Member, datacenter: string): object {
+  const { name, host, tags } = member;
   return {
-    ID: nodeIdOf(name),
+    ID: idOf(member),
     Node: name,
     Address: host,
     Datacenter: datacenter,
@@ -135,13 +144,8 @@ export function toCheck(
   };
 }
 
-/**
- * Builds Consul's `serfHealth` check, which says whether a member is alive. The check passes for a suspected member,
- * which may well be alive. It also passes with `isStale`, which means that this agent suspects a fault in its own
- * network. The member's failure is then in doubt, so the check keeps the last state that can be trusted.
- */
-export function toSerfCheck({ name, status }: Member, isStale = false): ConsulCheck {
-  const isAlive = status === 'alive' || status === 'suspect' || isStale;
+/** Builds Consul's `serfHealth` check, which says whether a member is alive and reachable. */
+export function toSerfCheck(name: string, isAlive: boolean): ConsulCheck {
   const definition = { id: 'serfHealth', name: 'Serf Health Status', notes: '', serviceId: '' };
   const output = isAlive ? 'Agent alive and reachable' : 'Agent not live or unreachable';
   return toCheck({ definition, status: isAlive ? 'passing' : 'critical', output }, name);
@@ -164,7 +168,7 @@ export function toMaintenanceCheck(node: string, reason: string, instance?: Inst
  * this agent.
  */
 export function toServiceChecks(instance: Instance, output: string, way?: CheckDefinition['way']): ConsulCheck[] {
-  const { member, name, ownStatus } = instance;
+  const { member, name } = instance;
   const serviceId = serviceIdOf(instance);
   const definition = {
     id: `service:${serviceId}`,
@@ -173,13 +177,16 @@ export function toServiceChecks(instance: Instance, output: string, way?: CheckD
     serviceId,
     ...(way && { way }),
   };
-  const summary = toCheck(
-    { definition, status: ownStatus === 'draining' ? 'critical' : ownStatus, output },
-    member,
-    instance,
-  );
+  const why = instance.health === 'stalled' ? 'The event loop of its member is blocked' : output;
+  const summary = toCheck({ definition, status: checkStatusOf(instance), output: why }, member, instance);
   const { maintenance } = consulMetadataOf(instance);
   return maintenance === undefined ? [summary] : [toMaintenanceCheck(member, maintenance, instance), summary];
+}
+
+/** The loss of a zone shows in `serfHealth`, as in Consul, and the service's check keeps its last status. */
+function checkStatusOf({ health, ownStatus }: Instance): CheckStatus {
+  if (health === 'lost') return ownStatus === 'warning' ? 'warning' : 'passing';
+  return health === 'stalled' ? 'critical' : health;
 }
 
 /** A service of this agent, as it was registered. */

@@ -1,7 +1,9 @@
 import { zoneNameOf } from '../../cluster/features/operations/zone-name.ts';
 import type { Cluster, Instance, Member, Registry } from '../../index.ts';
+import { type Choice, choose } from '../../registry/choose.ts';
 import type { Clock } from '../../util/clock.ts';
 import { type Catalog, DATACENTER } from '../services/catalog.ts';
+import { listedUnder } from '../services/member-instances.ts';
 
 type Services = Pick<Catalog, 'registry' | 'spellingsOf'>;
 
@@ -10,6 +12,8 @@ type Services = Pick<Catalog, 'registry' | 'spellingsOf'>;
  * members and services may change all the time.
  */
 const INDEX_MS = 100;
+/** Maximum number of cached choices for one service, because a client may ask for any tag. */
+const CHOICES_MAX = 100;
 
 interface NodeIndex {
   readonly members: readonly Member[];
@@ -24,6 +28,8 @@ interface NodeIndex {
   readonly datacenters: ReadonlyMap<string, string>;
   /** The datacenter of this agent. It is undefined when the cluster has only one datacenter. */
   readonly own: string | undefined;
+  /** The cached results of instances(), by the registry's list and then by datacenter and tag. */
+  readonly choices: WeakMap<readonly Instance[], Map<string, readonly Instance[]>>;
 }
 
 /**
@@ -54,21 +60,27 @@ export class Names {
   }
 
   /**
-   * Returns the instances that accept calls. Without `datacenter`, these are the instances in our own datacenter, or
-   * all instances if ours has none. Returns undefined until the services of the other members have arrived, because an
-   * empty list could be wrong before then.
+   * Returns the instances that accept calls (see choose()). Without `datacenter`, our own datacenter is preferred.
+   * Returns undefined until the services of the other members have arrived, because an empty list could be wrong
+   * before then.
    */
   instances(service: string, tag: string | undefined, datacenter: string | undefined): readonly Instance[] | undefined {
     const { registry } = this.#catalog;
     if (!registry) return undefined;
-    let found = registry.instances(service);
-    for (const name of this.#catalog.spellingsOf(service)) found = [...found, ...registry.instances(name)];
-    if (tag !== undefined) found = found.filter(({ tags }) => tags.some((one) => one.toLowerCase() === tag));
-    const { own } = this.#index();
-    const wanted = datacenter ?? own;
-    if (wanted === undefined) return found;
-    const near = found.filter(({ member }) => this.#isIn(member, wanted));
-    return near.length > 0 || datacenter !== undefined ? near : found;
+    const all = listedUnder(registry, service, this.#catalog.spellingsOf(service));
+    if (all.length === 0) return all;
+    const index = this.#index();
+    const choices = index.choices.get(all) ?? new Map<string, readonly Instance[]>();
+    if (choices.size === 0) index.choices.set(all, choices);
+    // The name of a datacenter is one label, so it has no dot.
+    const key =
+      datacenter === undefined && tag === undefined ? '' : `${datacenter ?? ''}.${tag === undefined ? '' : `.${tag}`}`;
+    const known = choices.get(key);
+    if (known) return known;
+    if (choices.size >= CHOICES_MAX) choices.clear();
+    const chosen = withoutEqualRecords(choose(all, choiceOf(index, tag, datacenter)));
+    choices.set(key, chosen);
+    return chosen;
   }
 
   /**
@@ -112,7 +124,7 @@ export class Names {
     if (this.#byHost && nowMs - this.#byHostMs < INDEX_MS) return this.#byHost;
     this.#byHostMs = nowMs;
     this.#byHost = new Map();
-    for (const instance of registry.allNames.flatMap((name) => registry.all(name))) {
+    for (const instance of registry.allNames.flatMap((name) => registry.listed(name))) {
       if (this.node(instance.member.toLowerCase())?.host === instance.host) continue;
       const others = this.#byHost.get(instance.host);
       if (others) others.push(instance);
@@ -129,6 +141,20 @@ export class Names {
     if (members !== this.#nodes?.members) this.#nodes = makeIndex(members);
     return this.#nodes as NodeIndex;
   }
+}
+
+function choiceOf({ datacenters, own }: NodeIndex, tag: string | undefined, datacenter: string | undefined): Choice {
+  return {
+    isWanted: ({ member, tags }) =>
+      (datacenter === undefined || datacenters.get(member) === datacenter) &&
+      (tag === undefined || tags.some((one) => one.toLowerCase() === tag)),
+    isLocal: own === undefined ? undefined : ({ member }) => datacenters.get(member) === own,
+  };
+}
+
+/** Two ids at one address would give two equal SRV records, which RFC 2181, section 5, forbids. */
+function withoutEqualRecords(all: readonly Instance[]): readonly Instance[] {
+  return [...new Map(all.map((one) => [`${one.host} ${one.port} ${one.weight}`, one])).values()];
 }
 
 function makeIndex(members: readonly Member[]): NodeIndex {
@@ -156,5 +182,6 @@ function makeIndex(members: readonly Member[]): NodeIndex {
     byHost,
     datacenters,
     own: isOne || !self ? undefined : datacenters.get(self.name),
+    choices: new WeakMap(),
   };
 }

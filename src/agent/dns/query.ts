@@ -35,29 +35,28 @@ const DNSSEC_OK = 0x8000;
 const DOT = 0x2e;
 /** The size of the fields that follow the name of each record: type, class, TTL and length of the data. */
 const RECORD_BYTES = 10;
+/** The size of the fields that follow the name of a question: type and class. */
+const QUESTION_BYTES = 4;
 
 const scratch = Buffer.alloc(NAME_BYTES);
 
 /**
  * Parses a client's packet. Returns undefined if the packet must be ignored: if it is shorter than a header, or is
- * itself an answer. Replying to answers could make two servers answer each other forever. Reads each byte at most once,
+ * itself an answer. Replying to answers could make two servers answer each other forever. Reads each byte at most twice,
  * whatever the packet says.
  */
 export function readQuery(packet: Uint8Array): Query | undefined {
   if (packet.length < HEADER_BYTES || ((packet[2] as number) & IS_ANSWER) !== 0) return undefined;
-  if (((packet[2] as number) & OPCODE) !== 0) return unreadable(RCODE.notImplemented);
-  if (packet.length > QUERY_BYTES_MAX || u16(packet, 4) !== 1) return unreadable(RCODE.formatError);
+  const { edns, isBroken } = findEdns(packet);
+  if (((packet[2] as number) & OPCODE) !== 0) return unreadable(RCODE.notImplemented, edns);
+  if (isBroken || packet.length > QUERY_BYTES_MAX || u16(packet, 4) !== 1) return unreadable(RCODE.formatError, edns);
   const nameEnd = readName(packet, HEADER_BYTES);
-  const end = nameEnd + 4;
-  if (nameEnd < 0 || end > packet.length) return unreadable(RCODE.formatError);
-  const name = scratch.toString('latin1', 0, Math.max(0, nameEnd - HEADER_BYTES - 2));
+  if (nameEnd < 0) return unreadable(RCODE.formatError, edns);
   const type = u16(packet, nameEnd);
-  const edns = findEdns(packet, end);
-  if (edns === BROKEN) return unreadable(RCODE.formatError);
   return {
-    name,
+    name: scratch.toString('latin1', 0, Math.max(0, nameEnd - HEADER_BYTES - 2)),
     type,
-    end,
+    end: nameEnd + QUESTION_BYTES,
     answerBytes: Math.min(DATAGRAM_BYTES, Math.max(PLAIN_BYTES, edns?.answerBytes ?? 0)),
     hasEdns: edns !== undefined,
     ednsFlags: (edns?.flags ?? 0) & DNSSEC_OK,
@@ -65,8 +64,10 @@ export function readQuery(packet: Uint8Array): Query | undefined {
   };
 }
 
-function unreadable(problem: number): Query {
-  return { name: '', type: 0, end: HEADER_BYTES, answerBytes: PLAIN_BYTES, hasEdns: false, ednsFlags: 0, problem };
+/** An error answer has an OPT record too, or the client would conclude that we lack EDNS (RFC 6891, 6.1.1 and 7). */
+function unreadable(problem: number, edns: Edns | undefined): Query {
+  const [hasEdns, ednsFlags] = [edns !== undefined, (edns?.flags ?? 0) & DNSSEC_OK];
+  return { name: '', type: 0, end: HEADER_BYTES, answerBytes: PLAIN_BYTES, hasEdns, ednsFlags, problem };
 }
 
 function problemOf(type: number, netClass: number, version: number): number {
@@ -108,31 +109,34 @@ interface Edns {
   readonly flags: number;
 }
 
-const BROKEN = 'broken';
-
-/** Finds the EDNS record among the records that follow the question. */
-function findEdns(packet: Uint8Array, from: number): Edns | typeof BROKEN | undefined {
-  let found: Edns | undefined;
-  let at = from;
+/** Walks the whole packet to find its EDNS record. A broken packet may have a readable one before the fault. */
+function findEdns(packet: Uint8Array): { readonly edns: Edns | undefined; readonly isBroken: boolean } {
+  let edns: Edns | undefined;
+  let at = HEADER_BYTES;
+  for (let questions = u16(packet, 4); questions > 0; questions--) {
+    const nameEnd = skipName(packet, at);
+    at = nameEnd + QUESTION_BYTES;
+    if (nameEnd < 0 || at > packet.length) return { edns, isBroken: true };
+  }
   for (let records = u16(packet, 6) + u16(packet, 8) + u16(packet, 10); records > 0; records--) {
     const nameEnd = skipName(packet, at);
-    if (nameEnd < 0 || nameEnd + RECORD_BYTES > packet.length) return BROKEN;
+    if (nameEnd < 0 || nameEnd + RECORD_BYTES > packet.length) return { edns, isBroken: true };
     if (u16(packet, nameEnd) === TYPE.OPT) {
-      if (found || nameEnd !== at + 1) return BROKEN;
-      found = {
+      if (edns) return { edns, isBroken: true };
+      edns = {
         answerBytes: u16(packet, nameEnd + 2),
         version: packet[nameEnd + 5] as number,
         flags: u16(packet, nameEnd + 6),
       };
+      if (nameEnd !== at + 1) return { edns, isBroken: true };
     }
     at = nameEnd + RECORD_BYTES + u16(packet, nameEnd + 8);
-    if (at > packet.length) return BROKEN;
   }
-  return found;
+  return { edns, isBroken: at > packet.length };
 }
 
 /**
- * Skips the name of a record, and returns the offset of its end, or -1. A compression pointer counts as the end of the
+ * Skips a name, and returns the offset of its end, or -1. A compression pointer counts as the end of the
  * name, and is not followed.
  */
 function skipName(packet: Uint8Array, from: number): number {

@@ -1,6 +1,6 @@
 import { gauge } from '../../metrics/metric.ts';
 import type { Metric } from '../../metrics/text.ts';
-import type { ServiceState } from '../services/service-health.ts';
+import { type ServiceState, shownStatusOf } from '../services/service-health.ts';
 
 /**
  * Maximum number of services that get their own metric series. The limit is needed because any member can register
@@ -17,7 +17,7 @@ export function serviceMetrics(all: readonly ServiceState[]): Metric[] {
   const services = all.toSorted((a, b) => Number(b.isDown) - Number(a.isDown)).slice(0, SERVICES_MAX);
   const samples = services.flatMap(({ name, instances, lost }) => {
     const counts = { passing: 0, warning: 0, critical: 0, draining: 0, failed: lost.length };
-    for (const { status } of instances) counts[status]++;
+    for (const instance of instances) counts[shownStatusOf(instance)]++;
     return Object.entries(counts).map(([status, value]) => ({ labels: { [LABEL]: name, status }, value }));
   });
   return [

@@ -1,6 +1,7 @@
 import { zoneNameOf } from '../../cluster/features/operations/zone-name.ts';
 import type { Cluster, Instance, Member, Registry } from '../../index.ts';
 import { caughtUp } from './caught-up.ts';
+import { listedUnder, MemberInstances } from './member-instances.ts';
 import { ServiceHealth } from './service-health.ts';
 
 /** The datacenter of members without a zone. It is also Consul's default name. */
@@ -23,6 +24,10 @@ export class Catalog {
   #registry: Registry | undefined;
   /** The service names that contain capital letters, by their lower-case form. */
   readonly #spellings = new Map<string, string[]>();
+  /** The names whose entry in #spellings is out of date. */
+  readonly #respelled = new Set<string>();
+  #nodes: { readonly from: readonly Member[]; readonly sorted: readonly Member[] } | undefined;
+  #byMember: MemberInstances | undefined;
 
   constructor(cluster: Cluster, joined = Promise.resolve()) {
     this.joined = joined;
@@ -47,9 +52,14 @@ export class Catalog {
     return this.#registry;
   }
 
-  /** All members that have not left, failed ones too. */
+  /** All members that have not left, failed ones too. They are sorted by name, because members() has no fixed order. */
   get nodes(): readonly Member[] {
-    return this.#cluster.members({ all: true }).filter(({ status }) => status !== 'left');
+    const from = this.#cluster.members({ all: true });
+    if (this.#nodes?.from !== from) {
+      const sorted = from.filter(({ status }) => status !== 'left').sort((a, b) => (a.name < b.name ? -1 : 1));
+      this.#nodes = { from, sorted };
+    }
+    return this.#nodes.sorted;
   }
 
   /** Names of all datacenters, that of this agent first. */
@@ -71,38 +81,40 @@ export class Catalog {
     return this.#cluster.member(name) ?? this.nodes.find((node) => node.name.toLowerCase() === name.toLowerCase());
   }
 
-  /** All instances of all services, whatever their health. */
-  get instances(): readonly Instance[] {
-    const registry = this.registry;
-    return registry?.allNames.flatMap((name) => registry.all(name)) ?? [];
-  }
-
-  /**
-   * The instances of a service, whatever the letter case of its name. With `near` they are sorted by distance, but
-   * separately for each spelling of the name, such as `web` and `Web`.
-   */
-  instancesOf(service: string, near = false): readonly Instance[] {
-    const lower = service.toLowerCase();
-    return [lower, ...this.spellingsOf(lower)].flatMap((name) => this.registry?.all(name, { near }) ?? []);
+  /** The instances of a service, whatever their health and the letter case of its name. They are sorted by id. */
+  instancesOf(service: string): readonly Instance[] {
+    const [{ registry }, lower] = [this, service.toLowerCase()];
+    return registry ? listedUnder(registry, lower, this.spellingsOf(lower)) : [];
   }
 
   /** The names with capitals under which a service is registered. `service` is in lower case. */
   spellingsOf(service: string): readonly string[] {
+    if (this.#respelled.size > 0) this.#updateSpellings();
     return this.#spellings.get(service) ?? [];
   }
 
-  /** Everything that a member runs, whatever its health. */
+  /** Everything that a member runs, whatever its health, sorted by id. It is the same array until something changes. */
   servicesOf(member: string): readonly Instance[] {
-    return this.instances.filter((one) => one.member === member);
+    if (this.registry) this.#byMember ??= new MemberInstances(this.registry);
+    return this.#byMember?.of(member) ?? [];
   }
 
-  #noteSpelling(registry: Registry, name: string): void {
-    const lower = name.toLowerCase();
-    if (lower === name) return;
-    const others = (this.#spellings.get(lower) ?? []).filter((one) => one !== name);
-    const all = registry.all(name).length > 0 ? [...others, name] : others;
-    if (all.length > 0) this.#spellings.set(lower, all);
-    else this.#spellings.delete(lower);
+  #noteSpelling(name: string): void {
+    if (name === name.toLowerCase()) return;
+    // Defer the work, because the registry reports a change while it is still applying it.
+    if (this.#respelled.size === 0) queueMicrotask(() => this.#updateSpellings());
+    this.#respelled.add(name);
+  }
+
+  #updateSpellings(): void {
+    for (const name of this.#respelled) {
+      const lower = name.toLowerCase();
+      const others = (this.#spellings.get(lower) ?? []).filter((one) => one !== name);
+      const all = this.#registry?.listed(name).length ? [...others, name] : others;
+      if (all.length > 0) this.#spellings.set(lower, all);
+      else this.#spellings.delete(lower);
+    }
+    this.#respelled.clear();
   }
 
   async #open(): Promise<Registry> {
@@ -110,9 +122,8 @@ export class Catalog {
     this.health.track(registry);
     await this.joined;
     await caughtUp(this.#cluster.map(MAP));
-    for (const name of registry.allNames) this.#noteSpelling(registry, name);
-    // Defer the work to a microtask, because the registry calls this listener while it is still applying a change.
-    registry.follow((name) => queueMicrotask(() => this.#noteSpelling(registry, name)));
+    for (const name of registry.allNames) this.#noteSpelling(name);
+    registry.follow((name) => this.#noteSpelling(name));
     this.#registry = registry;
     this.#isOpen(registry);
     return registry;

@@ -3,12 +3,13 @@ import type { Announcement } from '../../registry/registration.ts';
 import type { Clock } from '../../util/clock.ts';
 import { lacksDescriptors, NO_DESCRIPTORS } from '../../util/descriptors.ts';
 import type { CheckResult } from '../checks/result.ts';
-import { CheckHost, RunningCheck } from '../checks/running-check.ts';
+import { CheckHost, RunningCheck, type SavedCheck } from '../checks/running-check.ts';
 import type { AgentLog } from '../log.ts';
 import { withOneTimer } from '../one-timer.ts';
 import type { SavedFile } from '../system/saved-files.ts';
 import { announcementOf } from './consul-metadata.ts';
 import type { CheckDefinition, CheckStatus, CheckWay, ServiceDefinition } from './definition.ts';
+import { isReachable } from './reachable.ts';
 
 /** Who has defined something: a program over HTTP, or a configuration file. */
 export type Origin = 'program' | 'file';
@@ -56,23 +57,35 @@ export class LocalServices {
   /** The checks, by service id. The key '' holds the checks that apply to the whole member. */
   readonly #byService = new Map<string, Map<string, LocalCheck>>();
   #last: Promise<unknown> = Promise.resolve();
-  readonly #followers: (() => void)[] = [];
+  readonly #followers: ((serviceId: string) => void)[] = [];
   #file: SavedFile | undefined;
   #onReport: (() => void) | undefined;
+  readonly #outputFollowers: ((serviceId: string) => void)[] = [];
+  #revision = 0;
 
   constructor(cluster: Cluster, log: AgentLog, clock: Clock) {
     this.#cluster = cluster;
     this.#log = log;
     this.#host = new CheckHost(withOneTimer(clock), {
       statusOf: (way) => this.#statusOfAlias(way),
-      changed: (check, isNew) => this.#onResult(check, isNew),
+      changed: (check, isNew, hasNewOutput) => this.#onResult(check, isNew, hasNewOutput),
       givenUp: (check) => this.#giveUp(check),
     });
   }
 
-  /** Calls `listener` for every change of a definition or a status. */
-  follow(listener: () => void): void {
+  /** Grows with every change of which follow() or followOutputs() tells. */
+  get revision(): number {
+    return this.#revision;
+  }
+
+  /** Calls `listener` for every change of a definition or a status. The id is '' for a check of the whole member. */
+  follow(listener: (serviceId: string) => void): void {
     this.#followers.push(listener);
+  }
+
+  /** Like follow(), when only an output changes that the catalog shows: of a problem, or of a check of the member. */
+  followOutputs(listener: (serviceId: string) => void): void {
+    this.#outputFollowers.push(listener);
   }
 
   /** Calls `listener` whenever the deadline of a TTL check moves. */
@@ -150,7 +163,6 @@ export class LocalServices {
     for (const check of definition.checks) this.#add(check, origin);
     this.#update(id, true);
     if (!before) this.#log.info({ id, name, port }, 'a service was registered');
-    this.#notify();
   }
 
   async #deregister(id: string): Promise<boolean> {
@@ -160,7 +172,7 @@ export class LocalServices {
     for (const check of this.#idsOf(id)) this.#remove(check);
     await service.registration.close();
     this.#log.info({ id }, 'a service was deregistered');
-    this.#notify();
+    this.#notify(id);
     return true;
   }
 
@@ -168,12 +180,11 @@ export class LocalServices {
    * Registers a check. Returns false when it belongs to a service that this agent does not have. Throws
    * ERR_ARGUMENT_INVALID.
    */
-  registerCheck(definition: CheckDefinition, origin: Origin, reportedAt?: number): boolean {
+  registerCheck(definition: CheckDefinition, origin: Origin, saved?: SavedCheck): boolean {
     if (definition.serviceId !== '' && !this.#services.has(definition.serviceId)) return false;
     this.#assertCapacity([definition]);
-    this.#add(definition, origin, reportedAt);
+    this.#add(definition, origin, saved);
     this.#update(definition.serviceId, true);
-    this.#notify();
     return true;
   }
 
@@ -182,7 +193,6 @@ export class LocalServices {
     if (!check) return false;
     this.#remove(id);
     this.#update(check.running.definition.serviceId, true);
-    this.#notify();
     return true;
   }
 
@@ -223,11 +233,12 @@ export class LocalServices {
     );
   }
 
-  #notify(): void {
-    for (const follower of this.#followers) follower();
+  #notify(serviceId: string, followers = this.#followers): void {
+    this.#revision++;
+    for (const follower of followers) follower(serviceId);
   }
 
-  #onResult({ definition, status, output }: RunningCheck, isNew: boolean): void {
+  #onResult({ definition, status, output }: RunningCheck, isNew: boolean, hasNewOutput: boolean): void {
     if (isNew) {
       const fields = {
         check: definition.id,
@@ -239,20 +250,25 @@ export class LocalServices {
       else this.#log.warn(fields, `a check has the status ${status}${cause}`);
     }
     this.#update(definition.serviceId, isNew);
+    const isShown = status !== 'passing' || definition.serviceId === '';
+    if (hasNewOutput && isShown && !isNew) this.#notify(definition.serviceId, this.#outputFollowers);
   }
 
   #idsOf(serviceId: string): string[] {
     return [...(this.#byService.get(serviceId)?.keys() ?? [])];
   }
 
-  #add(definition: CheckDefinition, origin: Origin, reportedAt?: number): void {
+  #add(definition: CheckDefinition, origin: Origin, saved?: SavedCheck): void {
     const { id, serviceId } = definition;
     const before = this.#checks.get(id)?.running;
-    this.#remove(id);
-    const check = { running: new RunningCheck(definition, this.#host, before), origin };
+    const running = before?.isDefinedBy(definition) ? before : new RunningCheck(definition, this.#host, before);
+    if (running !== before) this.#remove(id);
+    const check = { running, origin };
     this.#checks.set(id, check);
     this.#byService.set(serviceId, (this.#byService.get(serviceId) ?? new Map()).set(id, check));
-    check.running.start(reportedAt);
+    if (running === before) running.renew(definition);
+    else running.start(saved);
+    if (before && before.definition.serviceId !== serviceId) this.#update(before.definition.serviceId, true);
     if (definition.way.type === 'ttl') this.#onReport?.();
   }
 
@@ -278,7 +294,7 @@ export class LocalServices {
       registration.set(worstOf(checks), problems.join('; '));
       if (isNew) registration.replace(this.#announcementOf(definition));
     }
-    if (isNew) this.#notify();
+    if (isNew) this.#notify(serviceId);
   }
 
   #announcementOf(definition: ServiceDefinition): Announcement {
@@ -304,17 +320,11 @@ export class LocalServices {
         output: '',
       };
     }
-    const isAlive = ['alive', 'suspect'].includes(this.#cluster.member(node)?.status ?? '');
-    if (!isAlive) return { status: 'critical', output: `${node} is not alive` };
-    const all =
-      service === ''
-        ? []
-        : this.#cluster
-            .registry()
-            .all(service)
-            .filter(({ member }) => member === node);
+    const [registry, member] = [this.#cluster.registry(), this.#cluster.member(node)];
+    if (!member || !isReachable(registry, member)) return { status: 'critical', output: `${node} is not alive` };
+    const all = service === '' ? [] : registry.listed(service).filter(({ member }) => member === node);
     if (service !== '' && all.length === 0) return { status: 'critical', output: `${node} has no ${service}` };
-    const isCritical = all.some(({ status }) => status === 'critical' || status === 'draining');
+    const isCritical = all.some(({ health }) => health !== 'passing' && health !== 'warning');
     return { status: isCritical ? 'critical' : 'passing', output: '' };
   }
 }

@@ -13,8 +13,14 @@ export interface ServiceState {
   readonly instances: readonly Instance[];
   /** The instances whose member has failed. The registry no longer has them. */
   readonly lost: readonly Instance[];
-  /** True when no instance passes its checks. An instance whose member is only suspected still counts as passing. */
+  /** True when no instance has the health 'passing'. An instance whose member is only suspected still has it. */
   readonly isDown: boolean;
+}
+
+/** An instance's health in the words of the CLI, the dashboard and the metrics. `status` adds 'draining' and doubt. */
+export function shownStatusOf({ health, status }: Instance): Instance['status'] | 'failed' {
+  if (health === 'lost') return 'failed';
+  return health === 'stalled' ? 'critical' : status;
 }
 
 /** Called when the status of an instance's checks has changed from `before`. */
@@ -106,7 +112,7 @@ export class ServiceHealth {
   }
 
   #compare(name: string): void {
-    const all = this.#registry?.all(name) ?? [];
+    const all = this.#registry?.listed(name) ?? [];
     const { instances: before, lost } = this.#services.get(name) ?? { instances: undefined, lost: new Map() };
     const instances = new Map(all.map((one) => [one.id, one]));
     for (const [id, one] of before ?? []) if (!instances.has(id) && this.#hasFailed(one)) lost.set(id, one);
@@ -117,7 +123,7 @@ export class ServiceHealth {
       if (one.ownStatus === statusBefore) continue;
       for (const { checked } of this.#listeners) checked(one, statusBefore);
     }
-    const hasPassing = all.some(({ ownStatus }) => ownStatus === 'passing');
+    const hasPassing = all.some(({ health }) => health === 'passing');
     if (instances.size + lost.size > 0) this.#services.set(name, { instances, lost, hasPassing });
     else this.#services.delete(name);
   }

@@ -1,12 +1,12 @@
 import { mkdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { writeAtomically } from '../../cluster/features/maps/atomic-file.ts';
+import { atomicWriter } from '../../cluster/features/maps/atomic-file.ts';
 import { HearsayError } from '../../index.ts';
 import type { AgentContext } from '../context.ts';
 import type { Settings } from '../settings/table.ts';
 import { dataFolder } from '../system/places.ts';
 import type { SavedFile } from '../system/saved-files.ts';
-import type { CheckDefinition, ServiceDefinition } from './definition.ts';
+import type { CheckDefinition, CheckStatus, ServiceDefinition } from './definition.ts';
 import { KvFiles } from './kv-files.ts';
 import type { LocalServices } from './local-services.ts';
 import { keepReports } from './ttl-reports.ts';
@@ -34,6 +34,8 @@ export class ServiceSources {
   readonly #agent: Pick<AgentContext, 'kv' | 'log' | 'files'>;
   readonly #services: LocalServices;
   readonly #folder: string | undefined;
+  /** The JSON of each saved service and check, so that a save serializes only what has changed. */
+  readonly #entries = new WeakMap<object, { readonly status: string | undefined; readonly bytes: Uint8Array }>();
 
   constructor(agent: Pick<AgentContext, 'services' | 'kv' | 'log' | 'files'>, settings: ServiceSettings) {
     this.#agent = agent;
@@ -58,9 +60,8 @@ export class ServiceSources {
       throw new HearsayError('ERR_CONFIG_INVALID', `dataDir: ${cause.message}`, { cause });
     });
     kv.open((map) => new KvFiles(folder, map, files, log)).catch(() => undefined);
-    const file = files.add(join(folder, FILE), (path) =>
-      writeAtomically(path, [Buffer.from(JSON.stringify(this.#kept))]),
-    );
+    const write = atomicWriter(join(folder, FILE));
+    const file = files.add(join(folder, FILE), () => write([this.#serialize()]));
     await this.#restore(file, settings, await keepReports(folder, this.#services, files));
     this.#services.keepIn(file);
   }
@@ -92,7 +93,7 @@ export class ServiceSources {
     const registerCheck = (check: CheckDefinition): boolean => {
       try {
         const reportedAt = reports.get(check.id);
-        return this.#services.registerCheck(check, 'program', typeof reportedAt === 'number' ? reportedAt : undefined);
+        return this.#services.registerCheck(check, 'program', typeof reportedAt === 'number' ? { reportedAt } : {});
       } catch (error) {
         errors.push(error);
         return true;
@@ -102,22 +103,45 @@ export class ServiceSources {
     // A saved check may belong to a service from the settings, for example when a program has put that service into
     // maintenance. Registering such a check fails until the service exists. So retry the failed checks after the
     // settings are applied.
-    const later = checks.filter((check) => !registerCheck(check));
+    // An alias comes last, because a service whose checks are still missing would count as passing.
+    const later = checks.filter((check) => isAlias(check) || !registerCheck(check));
     await this.apply(settings);
-    for (const check of later) registerCheck(check);
+    for (const check of later.sort((a, b) => Number(isAlias(a)) - Number(isAlias(b)))) registerCheck(check);
     if (errors.length > 0) await file.setAside(errors[0]);
   }
 
-  get #kept(): Kept {
+  /** Returns the JSON of a Kept. */
+  #serialize(): Buffer {
     const ofPrograms = <T extends { readonly origin: string }>({ origin }: T): boolean => origin === 'program';
-    return {
-      format: SERVICES_FORMAT,
-      services: this.#services.services.filter(ofPrograms).map(({ definition }) => ({ ...definition, checks: [] })),
-      checks: this.#services.checks
-        .filter(ofPrograms)
-        .map(({ running: { definition, status } }) => ({ ...definition, status })),
-    };
+    const services = this.#services.services.filter(ofPrograms).map(({ definition }) => this.#entryOf(definition));
+    const checks = this.#services.checks
+      .filter(ofPrograms)
+      .map(({ running }) => this.#entryOf(running.definition, running.status));
+    const listOf = (entries: Uint8Array[]) => entries.map((bytes, i) => (i === 0 ? bytes.subarray(1) : bytes));
+    return Buffer.concat([
+      Buffer.from(`{"format":${SERVICES_FORMAT},"services":[`),
+      ...listOf(services),
+      Buffer.from('],"checks":['),
+      ...listOf(checks),
+      Buffer.from(']}'),
+    ]);
   }
+
+  /** A comma, and the JSON of a check with its present `status`, or of a service without its checks. */
+  #entryOf(definition: ServiceDefinition | CheckDefinition, status?: CheckStatus): Uint8Array {
+    const known = this.#entries.get(definition);
+    if (known && known.status === status) return known.bytes;
+    const saved = status ? { ...definition, status } : { ...definition, checks: [] };
+    // Not Buffer.from(), because a small Buffer keeps its whole pool alive.
+    const bytes = new TextEncoder().encode(`,${JSON.stringify(saved)}`);
+    this.#entries.set(definition, { status, bytes });
+    return bytes;
+  }
+}
+
+/** The check comes from a file that may be damaged. */
+function isAlias(check: CheckDefinition | null): boolean {
+  return check?.way?.type === 'alias';
 }
 
 /** The content of the file; nothing when there is none, or it cannot be used. */

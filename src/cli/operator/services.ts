@@ -67,7 +67,7 @@ async function showOne(agent: AgentClient, name: string, { format }: ClientFlags
 
 async function reasonOf(agent: AgentClient, { id, status }: ServiceInstance): Promise<string> {
   if (status === 'passing') return '';
-  if (status === 'failed') return 'its member has failed';
+  if (status === 'failed') return 'its member has failed or is unreachable';
   try {
     const { output } = await agent.json<CheckOutput>('GET', `/v1/hearsay/check/${encodeURIComponent(id)}`);
     return output.replace(/\s+/g, ' ').trim();

@@ -13,7 +13,7 @@ const STATUS: Readonly<Record<ServiceInstance['status'], readonly [Shape, string
   warning: ['blocked', 'warning'],
   critical: ['failed', 'fails its check'],
   draining: ['left', 'is drained'],
-  failed: ['failed', 'its member has failed'],
+  failed: ['failed', 'its member has failed or is unreachable'],
 };
 const SHOWN = 2;
 const LISTED_MAX = 200;

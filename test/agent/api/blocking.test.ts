@@ -40,6 +40,30 @@ describe('blocking queries', () => {
     expect(Number(indexOf(await next))).toBeGreaterThan(Number(index));
   });
 
+  test('a change wakes a client at once, whatever else changes, and a burst is coalesced', async () => {
+    let wakeUps = 0;
+    void (async () => {
+      for (let index = indexOf(await ask('')); ; wakeUps++) index = indexOf(await ask(`index=${index}`));
+    })();
+    void ask(`index=${indexOf(await ask('', 'b'))}`, 'b');
+    queries.notice('b');
+    await clock.pass(10);
+    const change = async (ms: number) => {
+      value += '!';
+      queries.notice('a');
+      await clock.pass(ms);
+    };
+    await change(0);
+    expect(wakeUps).toBe(1);
+    for (let i = 0; i < 100; i++) await change(10);
+    await clock.pass(200);
+    expect(wakeUps).toBeLessThanOrEqual(11);
+    const before = wakeUps;
+    await clock.pass(100);
+    await change(0);
+    expect(wakeUps).toBe(before + 1);
+  });
+
   test('a change touches only the queries that depend on it', async () => {
     const touched = new Set<string>();
     const wanted = { 'kv/a': false, 'kv/a/1': false, 'kv/a/10': false, 'kv/': true, 'kv/a/': true, 'kv/b/': true };

@@ -1,5 +1,6 @@
-import { encode } from 'dns-packet';
+import { decode, encode } from 'dns-packet';
 import { describe, expect, it } from 'vitest';
+import { AnswerWriter } from '../../../src/agent/dns/answer-writer.ts';
 import { RCODE } from '../../../src/agent/dns/format.ts';
 import { readQuery } from '../../../src/agent/dns/query.ts';
 import { question } from './ask.ts';
@@ -12,6 +13,7 @@ function packet(header: { flags?: number; questions?: number; others?: number },
 }
 
 const A_IN = [0, 1, 0, 1] as const;
+const OPT = [0, 0, 41, 4, 0, 0, 0, 0x80, 0, 0, 0] as const;
 const problemOf = (bytes: Buffer): number | undefined => readQuery(bytes)?.problem;
 
 describe('a question', () => {
@@ -68,6 +70,19 @@ describe('a question', () => {
     expect(problemOf(question('hearsay', 'AXFR'))).toBe(RCODE.notImplemented);
     expect(problemOf(packet({}, 0, 0, 16, 0, 3))).toBe(RCODE.refused);
     expect(problemOf(packet({ others: 1 }, 0, ...A_IN, 0, 0, 41, 4, 0, 0, 1, 0, 0, 0, 0))).toBe(RCODE.badVersion);
+  });
+
+  it.each([
+    ['an unknown opcode', packet({ flags: 0x2800, others: 1 }, 0, ...A_IN, ...OPT), RCODE.notImplemented],
+    ['no question', packet({ questions: 0, others: 1 }, ...OPT), RCODE.formatError],
+    ['two questions', packet({ questions: 2, others: 1 }, 0, ...A_IN, 0xc0, 12, ...A_IN, ...OPT), RCODE.formatError],
+    ['two OPT records', packet({ others: 2 }, 0, ...A_IN, ...OPT, ...OPT), RCODE.formatError],
+  ])('with EDNS and %s gets an error with an OPT record', (_, bytes, problem) => {
+    const [query, writer] = [readQuery(bytes), new AnswerWriter()];
+    writer.begin(bytes, query, 512);
+    const answer = writer.end(query, query.problem);
+    expect([answer[3], decode(answer).additionals]).toMatchObject([problem, [{ type: 'OPT', flag_do: true }]]);
+    expect(answer.length).toBeLessThanOrEqual(bytes.length);
   });
 
   it('a dot within a label is no border between labels', () => {

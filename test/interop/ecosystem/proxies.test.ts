@@ -1,7 +1,11 @@
 // Traefik and HAProxy route by what our agent tells them.
+import { execFileSync } from 'node:child_process';
+import { createServer } from 'node:http';
 import { connect } from 'node:net';
 import { join } from 'node:path';
+import { setInterval } from 'node:timers/promises';
 import { expect, test } from 'vitest';
+import { AgentProcess } from '../agent-process.ts';
 import { startWeb } from '../agents-with-services.ts';
 import { bench } from '../harness.ts';
 import { folderWith, OURS, put, start, startOurs, WITHIN_MS } from './programs.ts';
@@ -13,6 +17,7 @@ const TRAEFIK = [
   '--entryPoints.web.address=127.0.0.1:8000',
   '--providers.providersThrottleDuration=100ms',
 ];
+const RULE = 'traefik.http.routers.web.rule=PathPrefix(`/`)';
 
 /** The names of the servers that answer six requests through Traefik. */
 async function served(): Promise<string[]> {
@@ -28,7 +33,7 @@ const expectServed = (...names: string[]) => expect.poll(served, { timeout: WITH
 
 test("Traefik's catalog provider follows registrations, failed checks and maintenance", async () => {
   await startOurs(cleanup);
-  const Tags = ['traefik.http.routers.web.rule=PathPrefix(`/`)'];
+  const Tags = [RULE];
   for (const ID of ['a', 'b', 'c']) {
     const { port } = await startWeb(cleanup, ID);
     await put(OURS, 'agent/service/register', {
@@ -46,6 +51,54 @@ test("Traefik's catalog provider follows registrations, failed checks and mainte
   await expectServed('b', 'c');
   await put(OURS, 'agent/service/maintenance/b?enable=true');
   await expectServed('c');
+}, 120_000);
+
+/** Starts three agents and a web server for each, and returns a function that cuts their power. */
+async function startZone(zone: string, hosts: readonly string[]): Promise<() => void> {
+  const agents: AgentProcess[] = [];
+  for (const host of hosts) {
+    const name = `${zone}-${agents.length}`;
+    const places = ['--bind', `${host}:7946`, '--http', `${host}:8500`, '--join', `${OURS}:7946`];
+    const agent = await AgentProcess.start(name, '--zone', zone, ...places);
+    cleanup.add(() => agent.stop('SIGKILL'));
+    agents.push(agent);
+    const server = createServer((_, response) => response.end(`name="${name}"`)).listen(8080, host);
+    cleanup.add(() => server.close().closeAllConnections());
+    await put(host, 'agent/service/register', { Name: 'web', Port: 8080, Tags: [RULE] });
+  }
+  // The agents then get no packets, and unlike after a kill, their kernel refuses no connection.
+  return () => {
+    for (const host of hosts)
+      for (const end of ['from', 'to']) {
+        execFileSync('ip', ['rule', 'add', 'priority', '1', end, host, 'blackhole']);
+        cleanup.add(() => execFileSync('ip', ['rule', 'delete', 'priority', '1', end, host, 'blackhole']));
+      }
+  };
+}
+
+test('Traefik loses no request later than 10 s after the loss of a zone', async () => {
+  // Rules apply to loopback only if they come before the table of local addresses.
+  execFileSync('ip', ['rule', 'add', 'priority', '2', 'lookup', 'local']);
+  execFileSync('ip', ['rule', 'delete', 'priority', '0']);
+  await startZone('dc1', [OURS, '127.0.0.3', '127.0.0.4']);
+  const cutPower = await startZone('dc2', ['127.0.1.2', '127.0.1.3', '127.0.1.4']);
+  const provider = [`--providers.consulCatalog.endpoint.address=${OURS}:8500`, '--providers.consulCatalog.watch=true'];
+  start(cleanup, 'traefik', [...TRAEFIK, ...provider]);
+  await expectServed('dc1-0', 'dc1-1', 'dc1-2', 'dc2-0', 'dc2-1', 'dc2-2');
+  cutPower();
+  const lostAtMs = performance.now();
+  const requests: Promise<{ readonly sentMs: number; readonly isOk: boolean }>[] = [];
+  for await (const _ of setInterval(50)) {
+    const sentMs = performance.now() - lostAtMs;
+    if (sentMs > 15_000) break;
+    const answer = fetch('http://127.0.0.1:8000/', { signal: AbortSignal.timeout(5000) }).then((one) => one.text());
+    requests.push(answer.catch(String).then((text) => ({ sentMs, isOk: text.startsWith('name="dc1') })));
+  }
+  const results = await Promise.all(requests);
+  const lastLossMs = results.findLast(({ isOk }) => !isOk)?.sentMs;
+  console.log(`the last lost request was sent ${lastLossMs?.toFixed(0)} ms after the loss`);
+  expect(lastLossMs).toBeLessThan(10_000);
+  expect(results.at(-1)?.sentMs).toBeGreaterThan(10_000);
 }, 120_000);
 
 test("Traefik's KV provider starts with --consistent-as-stale, and follows a changed key", async () => {

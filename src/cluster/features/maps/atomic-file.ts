@@ -13,6 +13,20 @@ const LEFT_OVER_MS = 600_000;
  */
 export async function writeAtomically(file: string, chunks: Iterable<Uint8Array>): Promise<number> {
   await removeLeftOvers(file);
+  return replace(file, chunks);
+}
+
+/** Returns a writeAtomically() for a file that is written often. It looks for left-overs only now and then. */
+export function atomicWriter(file: string): (chunks: Iterable<Uint8Array>) => Promise<number> {
+  let lookedMs = Number.NEGATIVE_INFINITY;
+  return (chunks) => {
+    if (performance.now() - lookedMs < LEFT_OVER_MS) return replace(file, chunks);
+    lookedMs = performance.now();
+    return writeAtomically(file, chunks);
+  };
+}
+
+async function replace(file: string, chunks: Iterable<Uint8Array>): Promise<number> {
   const temporary = `${file}.${randomBytes(8).toString('hex')}.tmp`;
   try {
     // The flag 'wx' fails if the path exists, so it does not follow a symbolic link that somebody else has put there.
