@@ -35,7 +35,8 @@ test('an outage that the relays know nothing of ends only on the report of one t
   const [member, relay] = [new ZoneLink(0), new ZoneLink(1000)];
   member.setEpoch(0, 1);
   expect(member.epochOfReturn(relay.report(1000))).toBeUndefined();
-  Object.assign(relay, { heardMs: 2000, roundTripMs: 80 });
+  relay.onHeartbeat(2000, true, true);
+  relay.roundTripMs = 80;
   expect(member.epochOfReturn(relay.report(2500))).toBe(2);
   expect(member.epochOfReturn(relay.report(9000))).toBeUndefined();
 });

@@ -72,10 +72,26 @@ test.for(['to', 'from'] as const)(
   },
 );
 
-test('two zones of one member each stay reachable while a tenth of the packets is lost', LONG, () => {
-  const { sim, lines, zoneEvents } = zonedCluster({ sizes: [1, 1], seed: 1 });
+test.for([
+  { sizes: [1, 1], loss: 0.1 },
+  { sizes: [3, 3], loss: 0.5 },
+])('zones stay reachable over a lossy link: %o', LONG, ({ sizes, loss }) => {
+  const { sim, lines, zoneEvents } = zonedCluster({ sizes, seed: 1 });
   sim.run(5000);
-  lines.loss = 0.1;
-  sim.run(600_000);
+  lines.loss = loss;
+  sim.run(300_000);
   expect([...zoneEvents]).toEqual([]);
+});
+
+// Guarantee member-8
+test('a member that loses most packets takes no stray nack from another zone as evidence', SWEEP, () => {
+  for (const seed of SEEDS) {
+    const { sim, lines } = zonedCluster({ sizes: [3, 6], seed });
+    sim.run(5000);
+    sim.network.clear();
+    sim.rule(({ from, to }, random) => ([from, to].includes('rome-1') && random.unit() < 0.8 ? 'drop' : undefined));
+    sim.rule(lines.rule);
+    sim.run(40_000);
+    expect(deaths(sim).filter((line) => !line.endsWith('rome-1'))).toEqual([]);
+  }
 });

@@ -21,6 +21,8 @@ import { ZoneLink } from './zone-link.ts';
 
 /** Pause between two heartbeats to the same zone, ms. */
 export const HEARTBEAT_MS = 1000;
+/** The number of heartbeats sent at once after a second without contact, so that packet loss does not look like a cut. */
+const REQUESTS_IN_DOUBT = 3;
 /** A timer that is more than this many ms late indicates that our process was paused. */
 const LATE_MS = 1000;
 /** The members of a zone that nobody has reached for this long are declared dead, ms. */
@@ -131,8 +133,11 @@ class ZoneWatch implements Layer {
     this.#exchangeIfDue(nowMs, own, rank);
     for (const zone of others) {
       const theirs = this.#zones.relays(zone);
-      this.#send(nowMs, ZONE_MESSAGE.request, theirs[(rank + this.#round) % theirs.length] as MemberRef, nowMs);
-      this.#linkTo(nowMs, zone).measure(nowMs, this.#zones.bytes(zone));
+      const link = this.#linkTo(nowMs, zone);
+      const requests = link.isInDoubt(nowMs, HEARTBEAT_MS) ? REQUESTS_IN_DOUBT : 1;
+      for (let i = 0; i < requests; i++)
+        this.#send(nowMs, ZONE_MESSAGE.request, theirs[(rank + this.#round + i) % theirs.length] as MemberRef, nowMs);
+      link.measure(nowMs, this.#zones.bytes(zone));
       this.#judge(nowMs, zone);
       this.#exchangeIfDue(nowMs, zone, rank);
     }

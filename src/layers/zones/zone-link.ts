@@ -89,6 +89,11 @@ export class ZoneLink {
     return nowMs - this.#heardMs <= SILENT_MS;
   }
 
+  /** True when the zone counts as reachable, but our last contact with it is more than `ms` ago. */
+  isInDoubt(nowMs: number, ms: number): boolean {
+    return !this.isLost && nowMs - this.#heardMs > ms;
+  }
+
   /** True when neither we nor any other relay has heard from the zone for SILENT_MS. */
   isSilent(nowMs: number): boolean {
     return !this.isHeard(nowMs) && nowMs - this.#confirmedMs > SILENT_MS;

@@ -21,6 +21,8 @@ type Event = EventOf<typeof RING_PROBE>;
 
 /** Probers of other zones are taken from a sample of this many members, the most that the table picks in one call. */
 const REMOTE_SAMPLE = 64;
+/** Half of this many requests to other zones must get a nack. A few get through even if we lose most of our packets. */
+const REMOTE_REQUESTS = 8;
 
 interface Ring {
   readonly successor: number;
@@ -244,15 +246,19 @@ export class RingProbe extends Ping<ProbeParts> {
   #askRemoteProbers(nowMs: number): void {
     const { config, kernels, members, scope, timers } = this.port.context;
     this.endAt(nowMs + remoteNackMs(config));
-    const ping = new Ping(this.port, this.slot, (isAck) => {
-      if (isAck) this.onAck(timers.nowMs, 0);
-      // A prober sends its nack early. The member's ack needs another round trip between the zones, so wait that long.
-      else if (++this.#nacks === 1 && this.stage === 'remote') this.endAt(2 * timers.nowMs - nowMs);
-    });
-    this.#remotePing = ping;
     const picked = kernels.table.sample(nowMs, REMOTE_SAMPLE, PICK.alive, 0, this.slot);
     const probers = [...pickedSlots(kernels.table, picked)].filter((one) => !scope.has(one) && members.hasAddress(one));
-    for (const prober of probers.slice(0, 2 * config.indirectChecks)) ping.viaProber(prober, true);
+    let lacking = REMOTE_REQUESTS / 2;
+    this.#remotePing = new Ping(this.port, this.slot, (isAck) => {
+      if (isAck) this.onAck(timers.nowMs, 0);
+      else if (--lacking === 0 && this.stage === 'remote') {
+        this.#nacks++;
+        // A prober sends its nack early. The member's ack needs another round trip between the zones, so wait that long.
+        this.endAt(2 * timers.nowMs - nowMs);
+      }
+    });
+    for (let i = 0; i < REMOTE_REQUESTS && probers.length > 0; i++)
+      this.#remotePing.viaProber(probers[i % probers.length] as number, true);
   }
 
   #openPoll(nowMs: number, isLongSilence: boolean): void {
