@@ -253,6 +253,29 @@ describe('registry.fetch', () => {
     await expect.poll(listeners, { timeout: 30_000 }).toBe(0);
   });
 
+  it('aborts all calls that share a signal, which gets one listener for them', async () => {
+    const { fetch, seen } = await service(() => {});
+    const controller = new AbortController();
+    const calls = times(12, () => fetch(WEB, { signal: controller.signal }));
+    await expect.poll(() => seen.length, { timeout: 30_000 }).toBe(12);
+    expect(getEventListeners(controller.signal, 'abort')).toHaveLength(1);
+    controller.abort('stop');
+    expect(await calls).toEqual(Array(12).fill({ status: 'rejected', reason: 'stop' }));
+  });
+
+  it.each([
+    { method: 'CONNECT' },
+    { method: 'HEAD', body: '' },
+    { headers: { 'a b': 'c' } },
+    { headers: null },
+    { signal: 'none' },
+  ])('rejects %o as fetch() does, even if the service has no instance', async (init) => {
+    const { fetch } = await service();
+    const expected = await globalThis.fetch('data:,', init).catch((error) => error);
+    if (IS_UNDICI) await expect(fetch(WEB, init)).rejects.toThrow(expected.message);
+    else await expect(fetch(WEB, init)).rejects.toThrow();
+  });
+
   it('sends each user their own authorization from a reused Headers object, also in a retry', async () => {
     const { fetch } = await service('refuses', ({ headers }, response) => response.end(headers.authorization));
     const headers = new Headers();

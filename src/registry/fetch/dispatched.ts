@@ -14,14 +14,14 @@ let created: UndiciRequest[] | undefined;
 let isSubscribed = false;
 
 /**
- * Calls `send`, and observes the undici request that Node's fetch() dispatches for `url` during that call. The returned
+ * Calls `send`, and observes the undici request that Node's fetch() dispatches to `to`, an origin, during that call. The returned
  * `isWaiting` is true while that request is known to be still waiting for a connection. With another implementation of
  * fetch(), or if undici renames its fields, it is always false, so the request counts as sent.
  */
-export function dispatched<T>(url: URL, send: () => T): { readonly result: T; readonly isWaiting: () => boolean } {
+export function dispatched<T>(to: string, send: () => T): { readonly result: T; readonly isWaiting: () => boolean } {
   const requests: UndiciRequest[] = [];
   const isWaiting = (): boolean =>
-    requests.some(({ origin }) => String(origin) === url.origin) &&
+    requests.some(({ origin }) => String(origin) === to) &&
     requests.every(({ abort, aborted }) => abort === null && aborted === false);
   if (!isSubscribed) subscribe(CHANNEL, (message) => created?.push((message as { request: UndiciRequest }).request));
   isSubscribed = true;

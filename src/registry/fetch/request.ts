@@ -24,8 +24,7 @@ const BODY_HEADERS = ['content-type', 'content-length', 'content-encoding', 'con
 const CREDENTIAL_HEADERS = ['authorization', 'proxy-authorization', 'cookie'];
 
 const PLAIN_METHODS = new Set(['GET', 'HEAD', 'OPTIONS', 'PUT', 'DELETE', 'POST', 'PATCH']);
-const PLAIN_OPTIONS = new Set(['method', 'headers', 'body']);
-const PLAIN_SOURCE = { redirect: 'follow', mode: 'cors', integrity: '', signal: undefined } as const;
+const PLAIN_OPTIONS = new Set(['method', 'headers', 'body', 'signal']);
 
 /**
  * Takes the most common arguments of fetch() without building a Request, which is costly. Returns undefined for all
@@ -34,11 +33,13 @@ const PLAIN_SOURCE = { redirect: 'follow', mode: 'cors', integrity: '', signal: 
 export function plainRequestOf(url: URL, input: string | Request, init: RequestInit = {}): ServiceRequest | undefined {
   if (typeof input !== 'string' || !isPlainObject(init)) return undefined;
   if (!Object.getOwnPropertyNames(init).every((key) => PLAIN_OPTIONS.has(key))) return undefined;
-  const { method = 'GET', headers: given = {}, body = null } = init;
+  const { method = 'GET', headers: given = {}, body = null, signal } = init;
   if (!PLAIN_METHODS.has(method) || !(given instanceof Headers || isPlainObject(given))) return undefined;
   if (body !== null && (typeof body !== 'string' || method === 'GET' || method === 'HEAD')) return undefined;
+  if (signal !== undefined && !(signal instanceof AbortSignal)) return undefined;
   try {
-    return { url, method, headers: new Headers(init.headers), body, source: PLAIN_SOURCE, input, options: {} };
+    const source = { redirect: 'follow', mode: 'cors', integrity: '', signal } as const;
+    return { url, method, headers: new Headers(init.headers), body, source, input, options: {} };
   } catch {
     return undefined;
   }

@@ -3,6 +3,7 @@ import { type Latency, LatencyRecorder } from '../../util/latency.ts';
 import { type HostNames, SERVICE_SUFFIX } from '../host-names.ts';
 import type { Instance } from '../types.ts';
 import type { Call, Upstream } from '../upstream.ts';
+import { followSignal } from './caller-signal.ts';
 import { dispatched } from './dispatched.ts';
 import { failureOf, markUnsent } from './failures.ts';
 import { globalFetch } from './global-fetch.ts';
@@ -52,6 +53,8 @@ export class ServiceFetch {
   readonly #hosts: HostNames;
   readonly #isPortDraining: (instance: Instance<unknown>) => boolean;
   readonly #outliers = new Outliers();
+  /** The origin under which each instance was last called. It is kept because parsing a URL is costly. */
+  readonly #origins = new WeakMap<Instance<unknown>, string>();
   readonly #latencies = new Map<string, LatencyRecorder>();
 
   constructor(hosts: HostNames, isPortDraining: (instance: Instance<unknown>) => boolean) {
@@ -70,7 +73,12 @@ export class ServiceFetch {
     if (!url?.hostname.endsWith(SERVICE_SUFFIX)) return globalFetch(input, init);
     const request = plainRequestOf(url, given, init) ?? (await requestOf(url, given, init));
     const beganMs = performance.now();
-    const response = await this.#follow(request).finally(() => this.#record(url.hostname, performance.now() - beganMs));
+    let response: Response;
+    try {
+      response = await this.#follow(request);
+    } finally {
+      this.#record(url.hostname, performance.now() - beganMs);
+    }
     if (request.source.integrity) await checkIntegrity(response, request.source.integrity);
     return response;
   }
@@ -93,7 +101,7 @@ export class ServiceFetch {
         [response, responder] = await this.#balance(request);
       } else {
         if (!responder?.origins.includes(url.origin)) responder = undefined;
-        const exchange = await this.#send(request, responder);
+        const exchange = await this.#send(request, url.origin, url.href.slice(url.origin.length), responder);
         response = exchange.response;
         afterBody(response, exchange.release);
       }
@@ -113,9 +121,9 @@ export class ServiceFetch {
     for (let tries = 1; ; tries++) {
       const { instance } = call;
       try {
-        const url = new URL(`${protocol}//${formatHostPort(instance.host, instance.port)}${href.slice(origin.length)}`);
-        const responder = { instance, upstream, origins: [origin, url.origin] };
-        const exchange = await this.#send({ ...request, url }, responder);
+        const base = this.#originOf(protocol, instance);
+        const responder = { instance, upstream, origins: [origin, base] };
+        const exchange = await this.#send(request, base, href.slice(origin.length), responder);
         this.#report(call, upstream, exchange, request.source.signal);
         return [exchange.response, responder];
       } catch (error) {
@@ -135,6 +143,14 @@ export class ServiceFetch {
         call = next;
       }
     }
+  }
+
+  #originOf(protocol: string, instance: Instance<unknown>): string {
+    const known = this.#origins.get(instance);
+    if (known?.startsWith(protocol)) return known;
+    const { origin } = new URL(`${protocol}//${formatHostPort(instance.host, instance.port)}`);
+    this.#origins.set(instance, origin);
+    return origin;
   }
 
   #record(hostname: string, ms: number): void {
@@ -174,16 +190,15 @@ export class ServiceFetch {
    * Sends the request once. Until the response's body has ended, the exchange is aborted when the caller aborts or the
    * instance's member dies.
    */
-  async #send(request: ServiceRequest, to: Responder | undefined): Promise<Exchange> {
+  async #send(request: ServiceRequest, origin: string, path: string, to: Responder | undefined): Promise<Exchange> {
     // Open a separate watch that aborts when the instance's member dies. The balancer's `call.signal` would not do: it
     // stops watching when the call ends, but a body that is read later may still stall.
     const watch = to?.upstream.watch(to.instance);
     const controller = watch?.controller ?? new AbortController();
-    const abort = (): void => controller.abort(request.source.signal?.reason);
-    request.source.signal?.addEventListener('abort', abort);
+    const unfollow = followSignal(request, controller);
     const release = (): void => {
       watch?.release();
-      request.source.signal?.removeEventListener('abort', abort);
+      unfollow();
     };
     // Several workers can share the instance's port. Avoid keep-alive while one of them drains: any connection to that
     // port may lead to the draining worker, which is about to close its idle connections.
@@ -191,7 +206,7 @@ export class ServiceFetch {
       to && this.#isPortDraining(to.instance) ? withoutKeepAlive(request) : request,
       controller.signal,
     );
-    const { result, isWaiting } = dispatched(request.url, async () => globalFetch(request.url.href, init));
+    const { result, isWaiting } = dispatched(origin, async () => globalFetch(origin + path, init));
     try {
       return { response: await result, release };
     } catch (error) {
