@@ -19,10 +19,10 @@ const TRAEFIK = [
 ];
 const RULE = 'traefik.http.routers.web.rule=PathPrefix(`/`)';
 
-/** The names of the servers that answer six requests through Traefik. */
+/** The names of the servers that answer twelve requests through Traefik. */
 async function served(): Promise<string[]> {
   const names = new Set<string>();
-  for (let i = 0; i < 6; i++) {
+  for (let i = 0; i < 12; i++) {
     const text = await fetch('http://127.0.0.1:8000/').then((answer) => answer.text(), String);
     names.add(/name="(.*)"/.exec(text)?.[1] ?? 'nobody');
   }
