@@ -39,6 +39,7 @@ export function choose<M>(all: readonly Instance<M>[], choice: Choice = {}): rea
  * work. With `avoidsStale`, the same goes for those that are kept during a mass loss.
  */
 export function mostUsable<M>(all: readonly Instance<M>[], avoidsStale: boolean): readonly Instance<M>[] {
+  if (all.every(({ status }) => status === 'passing')) return all;
   const rankOf = ({ health, isStale }: Instance<M>): number => {
     if (health === 'critical') return Number.POSITIVE_INFINITY;
     if (health === 'lost') return 3;

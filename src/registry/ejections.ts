@@ -24,25 +24,25 @@ export class Ejections {
   /** Grows whenever isEjected() or isFailing() may give another result. */
   version = 0;
 
-  readonly isEjected = ({ id }: Instance<unknown>): boolean => this.#byId.get(id)?.isEjected === true;
+  readonly isEjected = ({ id }: Instance<unknown>): boolean =>
+    this.#byId.size > 0 && this.#byId.get(id)?.isEjected === true;
   readonly isFailing = ({ id }: Instance<unknown>): boolean => this.#byId.has(id);
 
-  /** Ejects an instance. `usable` are the instances that could get calls. */
-  failed(instance: Instance<unknown>, usable: readonly Instance<unknown>[], nowMs: number): void {
+  /** Ejects an instance. `usable` are the instances that could get calls, and `count` is their number without doubles. */
+  failed(instance: Instance<unknown>, usable: readonly Instance<unknown>[], count: number, nowMs: number): void {
     const address = addressOf(instance);
     const isThere = ({ host, port }: Instance<unknown>): boolean => port === instance.port && host === instance.host;
+    const present = new Set(usable.map(({ id }) => id));
     // A late failure of a process that is gone says nothing about its successor at the same address.
-    if (!usable.some(({ id }) => id === instance.id)) return;
+    if (!present.has(instance.id)) return;
     const failure = { untilMs: nowMs + EJECT_MS, ids: usable.filter(isThere).map(({ id }) => id), isEjected: true };
     this.#forget(address);
     this.#failures.set(address, failure);
     for (const id of failure.ids) this.#byId.set(id, failure);
     this.version++;
-    const addresses = new Set(usable.map(addressOf));
-    for (const other of this.#failures.keys()) if (!addresses.has(other)) this.#forget(other);
+    for (const [other, { ids }] of this.#failures) if (!ids.some((id) => present.has(id))) this.#forget(other);
     const ejected = [...this.#failures.values()].filter(({ isEjected }) => isEjected);
-    for (const oldest of ejected.slice(0, Math.max(0, ejected.length - (addresses.size >> 1))))
-      oldest.isEjected = false;
+    for (const oldest of ejected.slice(0, Math.max(0, ejected.length - (count >> 1)))) oldest.isEjected = false;
   }
 
   succeeded(instance: Instance<unknown>): void {

@@ -232,7 +232,9 @@ export class Upstream<M = Meta> {
       },
       failed: () => {
         finish();
-        this.#ejections.failed(instance, this.#usable(), this.#host.clock.now());
+        const usable = this.#usable();
+        const count = withoutDoubles(usable, this.#source.all()).length;
+        this.#ejections.failed(instance, usable, count, this.#host.clock.now());
       },
     };
   }

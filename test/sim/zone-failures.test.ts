@@ -6,6 +6,7 @@ import { LONG } from '../helpers/long.ts';
 import { SWEEP, sweep } from '../helpers/sweep.ts';
 import { zonedCluster, zoneOfName } from '../helpers/zones.ts';
 
+const LONG_SWEEP = { tags: [...LONG.tags, ...SWEEP.tags] };
 const SEEDS = sweep([1], [1, 2, 3, 4, 5, 6, 7, 8]);
 const deaths = (sim: Simulation): string[] =>
   sim.up.flatMap(({ name, events }) =>
@@ -37,7 +38,7 @@ test.for([
 
 test.for([40, 150])(
   'a member that reaches only other zones, %i ms away, gets nobody declared dead there',
-  SWEEP,
+  LONG_SWEEP,
   (lineMs) => {
     for (const seed of SEEDS) {
       const { sim } = zonedCluster({ sizes: [3, 6], lineMs, seed });
@@ -83,8 +84,7 @@ test.for([
   expect([...zoneEvents]).toEqual([]);
 });
 
-// Guarantee member-8
-test('a member that loses most packets takes no stray nack from another zone as evidence', SWEEP, () => {
+test('a member that loses most packets takes no stray nack from another zone as evidence', LONG_SWEEP, () => {
   for (const seed of SEEDS) {
     const { sim, lines } = zonedCluster({ sizes: [3, 6], seed });
     sim.run(5000);
