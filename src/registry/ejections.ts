@@ -46,10 +46,11 @@ export class Ejections {
   }
 
   succeeded(instance: Instance<unknown>): void {
-    if (this.#byId.get(instance.id)?.isEjected === false) this.#forget(addressOf(instance));
+    if (this.#byId.size > 0 && this.#byId.get(instance.id)?.isEjected === false) this.#forget(addressOf(instance));
   }
 
   expire(nowMs: number): void {
+    if (this.#failures.size === 0) return;
     for (const [address, { untilMs }] of this.#failures) {
       if (untilMs > nowMs) break;
       this.#forget(address);

@@ -273,7 +273,9 @@ export class Upstream<M = Meta> {
   #current(): Chosen<M> {
     this.#ejections.expire(this.#host.clock.now());
     const { version, isEjected, isFailing } = this.#ejections;
-    const [from, remoteMembers, known] = [this.#source.all(), this.#host.remoteMembers(), this.#chosen];
+    const from = this.#source.all();
+    const remoteMembers = this.#host.remoteMembers();
+    const known = this.#chosen;
     if (known?.from === from && known.remoteMembers === remoteMembers && known.version === version) return known;
     const isLocal = remoteMembers.size > 0 ? ({ member }: Instance<unknown>) => !remoteMembers.has(member) : undefined;
     const balancer = { isEjected, isFailing, spillBelow: this.#spillBelow };

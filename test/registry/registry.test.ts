@@ -145,6 +145,28 @@ describe('a registry', () => {
     expect(await find('http://127.0.0.1/')).toMatchObject([{ address: '127.0.0.1' }]);
   });
 
+  it('only a stall of 5 s makes an instance unusable, and a watcher sees no change then', async () => {
+    const { sim, registries } = startRegistries(2);
+    const [a, b] = registries;
+    await a.register({ name: 'web', port: 1 });
+    await b.ready('web');
+    const changes: string[] = [];
+    void (async () => {
+      for await (const { all } of b.watch('web')) changes.push(all[0].status);
+    })();
+    const healthAfter = async (isStalled: boolean, ms: number) => {
+      sim.act('n0', (engine, nowMs) => engine.setStalled(nowMs, isStalled));
+      await sim.runAsync(ms);
+      return b.upstream('web').pick().instance.health;
+    };
+    expect(await healthAfter(true, 4000)).toBe('passing');
+    expect(await healthAfter(false, 500)).toBe('passing');
+    expect(await healthAfter(true, 4000)).toBe('passing');
+    expect(await healthAfter(true, 2000)).toBe('stalled');
+    expect(await healthAfter(false, 500)).toBe('passing');
+    expect(changes).toEqual(['passing', 'warning', 'passing', 'warning', 'passing']);
+  });
+
   it('the types of a registry are those that the program declares', async () => {
     interface Ours {
       web: { build: string };

@@ -2,11 +2,10 @@
 import { expect, test } from 'vitest';
 import type { Simulation } from '../../src/sim/index.ts';
 import { STATUS } from '../../src/wire/constants.ts';
-import { LONG } from '../helpers/long.ts';
+import { LONG, LONG_SWEEP } from '../helpers/long.ts';
 import { SWEEP, sweep } from '../helpers/sweep.ts';
 import { zonedCluster, zoneOfName } from '../helpers/zones.ts';
 
-const LONG_SWEEP = { tags: [...LONG.tags, ...SWEEP.tags] };
 const SEEDS = sweep([1], [1, 2, 3, 4, 5, 6, 7, 8]);
 const deaths = (sim: Simulation): string[] =>
   sim.up.flatMap(({ name, events }) =>
