@@ -5,8 +5,8 @@ import { sized } from '../size.ts';
 import { median } from '../statistics.ts';
 import { range } from './instances.ts';
 
-const [ROUNDS, CALLS, IN_FLIGHT] = [sized(9, 1), sized(2000, 16), 8];
-const WARM_UP_ROUNDS = sized(3, 0);
+const [ROUNDS, CALLS, IN_FLIGHT] = [sized(9, 1), sized(1000, 16), 8];
+const WARM_UP_ROUNDS = sized(5, 0);
 
 const [build, port] = process.argv.slice(2);
 const { Cluster }: typeof Hearsay = await import(`${build}/dist/esm/index.js`);

@@ -19,6 +19,7 @@ const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 /** scripts/interop.mjs installs it from conda-forge. */
 const CONSUL = `${ROOT}out/interop/hashicorp/bin/consul`;
 const ROUNDS = sized(3, 1);
+const REST_MS = sized(1000, 50);
 const FETCH_RATIO_MAX = 1.25;
 /** A lost UDP packet would otherwise make the run wait forever. */
 const RUN_MS_MAX = 600_000;
@@ -60,8 +61,10 @@ function report(title: string, [ours = 0, theirs = 0]: readonly number[], ratioM
 async function compareAgents(): Promise<void> {
   const sides = [new Side(hearsay(build)), new Side(consul(CONSUL))];
   for (const side of sides.toReversed()) await side.start();
-  await Promise.all(sides.map((side) => side.calibrate(sized(5, 1), sized(1000, 100))));
+  const rest = () => Promise.all(sides.map((side) => side.rest(REST_MS)));
+  for (const _ of range(sized(5, 0))) await rest();
   for (const { title, measure, limits } of ROWS.filter(({ title }) => isWanted(title))) {
+    await rest();
     const results = new Map(sides.map((side) => [side, [] as Record<string, number>[]]));
     // The sides take turns, so that noise hits both alike. Round 0 warms up.
     for (const round of range(sized(1, 0) + ROUNDS))

@@ -103,7 +103,7 @@ export class Side {
   readonly #product: Product;
   readonly #agents = new Map<string, ChildProcess>();
   /** The CPU time of the idle agents, us per ms. */
-  #idle = 0;
+  #idle = Number.POSITIVE_INFINITY;
 
   constructor(product: Product) {
     this.#product = product;
@@ -128,15 +128,11 @@ export class Side {
     });
   }
 
-  /** Takes the quietest of some periods as the idle use, which cpuUsOf() then subtracts. */
-  async calibrate(periods: number, ms: number): Promise<void> {
-    const rates: number[] = [];
-    while (rates.length < periods) {
-      const [beforeUs, fromMs] = [this.#cpuUs(), performance.now()];
-      await sleep(ms);
-      rates.push((this.#cpuUs() - beforeUs) / (performance.now() - fromMs));
-    }
-    this.#idle = Math.min(...rates);
+  /** Rests. The quietest of all rests counts as the idle use, which cpuUsOf() subtracts. */
+  async rest(ms: number): Promise<void> {
+    const [beforeUs, fromMs] = [this.#cpuUs(), performance.now()];
+    await sleep(ms);
+    this.#idle = Math.min(this.#idle, (this.#cpuUs() - beforeUs) / (performance.now() - fromMs));
   }
 
   /** The CPU time of the three agents for one operation, us. `work` returns the number of operations. */
