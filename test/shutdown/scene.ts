@@ -96,9 +96,8 @@ export class Scene {
     if (signal) this.program.signal(signal);
     const code = await this.program.ended();
     const status = () => this.witness.member('a')?.status;
-    const events = this.witness.events();
-    while (status() === 'alive' || status() === 'suspect') await events.next();
-    await events.return();
+    const isGone = () => status() === 'left' || status() === 'dead';
+    if (!isGone()) for await (const _ of this.witness.events()) if (isGone()) break;
     const lines = this.program.output.split('ready\n')[1].split('\n');
     return { code, status: status(), lines: lines.filter((line) => line && !/^(\s+at |busy)/.test(line)) };
   }
