@@ -3,7 +3,7 @@
 import { existsSync } from 'node:fs';
 import { join, sep } from 'node:path';
 import type { Plugin } from 'esbuild';
-import { ROOT } from '../release/build.ts';
+import { LAST_RELEASE, ROOT } from '../release/build.ts';
 import { kindsOf, loadTrials, readSweep } from './trials.ts';
 
 const sweep = readSweep();
@@ -87,11 +87,13 @@ const trials = await loadTrials(ROOT, [
       ]
     : []),
 ]);
-// Older members need gossip, which exceeds the limits of `changes`, and flap in the partial partitions of `detector`.
-// They also lack what `messages` and `starved` check. `overload` and `splits` preload the tables, which needs kernels
-// of one release.
+// Older members need gossip, which exceeds the limits of `changes`. Those before the last release flap in the partial
+// partitions of `detector`. They also lack what `messages` and `starved` check. `overload` and `splits` preload the
+// tables, which needs kernels of one release.
 const UNMIXED = ['changes', 'detector', 'messages', 'overload', 'splits', 'starved'];
-for (const kind of kindsOf(trials, sweep).filter((each) => !UNMIXED.includes(each))) {
+const isMixed = (kind: string): boolean =>
+  !UNMIXED.includes(kind) || (kind === 'detector' && sweep.base.includes(LAST_RELEASE));
+for (const kind of kindsOf(trials, sweep).filter(isMixed)) {
   let failed = 0;
   for (const seed of sweep.seeds) {
     const { problem } = await (kind === 'soak' ? trials.soak(seed, { isMixed: true }) : trials[kind](seed));
