@@ -111,7 +111,7 @@ test('a database that agents of two zones register resolves in both, and once in
   for (const place of ['', 'paris.', 'rome.']) expect(agents[0].dig(`db.service.${place}consul`)).toHaveLength(1);
 });
 
-test.each(seedsTo(sweep(1, 8)))('all readers agree under faults (seed %i)', LONG_SWEEP, async (seed) => {
+test.each(seedsTo(sweep(1, 8)))("the agent's routes and metrics agree (seed %i)", LONG_SWEEP, async (seed) => {
   const { sim, lines } = zoned([3, 2, 2], seed);
   const members = [...sim.nodes.keys()].slice(1);
   const { agent, registrations, inDns, passing } = await withWeb(sim, members);
