@@ -54,6 +54,10 @@ interface Topic {
   accepted: readonly number[];
   /** True when the answer must be read again before it is used. */
   isStale: boolean;
+  /** Like `isStale`, but the new answer keeps the index. */
+  isExpired: boolean;
+  /** True when `body` has changed without a new index. */
+  isAhead: boolean;
   inputs: readonly unknown[];
   /** Its key in #watched. */
   prefix: string;
@@ -115,10 +119,10 @@ export class BlockingQueries {
     });
   }
 
-  /** Like notice(), for a change that the next request must see, but that is not worth waking anybody. */
+  /** Like notice(), for a change that the next request must see, but that wakes nobody and keeps the index. */
   expire(what: string): void {
     this.#watched.match(what + END, (topic) => {
-      topic.isStale = true;
+      topic.isExpired = true;
     });
   }
 
@@ -141,6 +145,8 @@ export class BlockingQueries {
       otherIndex: undefined,
       accepted: [],
       isStale: true,
+      isExpired: false,
+      isAhead: false,
       inputs: NO_INPUTS,
       prefix: '',
       isDue: false,
@@ -175,20 +181,26 @@ export class BlockingQueries {
    */
   #refresh(topic: Topic): void {
     const inputs = topic.blockingQuery.inputs?.() ?? NO_INPUTS;
-    if (!topic.isStale && inputs.every((input, i) => input === topic.inputs[i])) return;
+    const keepsIndex = !topic.isStale && inputs.every((input, i) => input === topic.inputs[i]);
+    if (keepsIndex && !topic.isExpired) return;
     const { read, indexOf, toJson = JSON.stringify } = topic.blockingQuery;
     const answer = read();
     const json = toJson(answer);
     const body = typeof json === 'string' ? Buffer.from(json) : json;
+    topic.isExpired = false;
+    // This read may include a change whose notice() is still to come. `isAhead` makes that notice wake the clients.
+    topic.isAhead ||= !topic.body.equals(body);
+    topic.body = body;
+    if (keepsIndex) return;
     const own = indexOf?.(answer);
     topic.isStale = false;
     topic.inputs = inputs;
     this.#watched.delete(topic.prefix, topic);
     topic.prefix = watchedPrefixOf(topic.blockingQuery, body);
     this.#watched.add(topic.prefix, topic);
-    if (topic.index > 0 && topic.body.equals(body) && own === topic.otherIndex) return;
+    if (topic.index > 0 && !topic.isAhead && own === topic.otherIndex) return;
     const before = topic.otherIndex ?? 0;
-    topic.body = body;
+    topic.isAhead = false;
     topic.index = Math.max(topic.index + 1, own ?? this.#clock.wallMs());
     topic.otherIndex = own;
     // `accepted` lists the indexes by which a client shows that it has the current answer. Besides `topic.index`, a

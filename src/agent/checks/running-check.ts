@@ -1,7 +1,7 @@
 import type { Clock } from '../../util/clock.ts';
 import type { CheckDefinition, CheckStatus, CheckWay } from '../services/definition.ts';
+import { Probes } from './probes.ts';
 import { type CheckResult, OUTPUT_BYTES } from './result.ts';
-import { runCheck } from './run.ts';
 import { Slots } from './slots.ts';
 
 /**
@@ -11,8 +11,11 @@ import { Slots } from './slots.ts';
 const [SCRIPTS_MAX, CONNECTIONS_MAX] = [32, 1000];
 /** How often an alias check reads the status of its target, ms. */
 const ALIAS_MS = 1000;
+/** How soon a failed probe is repeated while a check that was healthy before the agent's restart is unconfirmed, ms. */
+const RETRY_MS = 1000;
 
 type AliasWay = Extract<CheckWay, { readonly type: 'alias' }>;
+type RunWay = Exclude<CheckWay, { readonly type: 'ttl' | 'fixed' }>;
 
 /** What the previous run of the agent has saved about a check. Its last status is in the definition. */
 export interface SavedCheck {
@@ -44,7 +47,7 @@ export class CheckHost {
 export class RunningCheck {
   readonly definition: CheckDefinition;
   readonly #host: CheckHost;
-  readonly #end = new AbortController();
+  readonly #probes: Probes;
   #status: CheckStatus;
   output: string;
   #successes = 0;
@@ -52,8 +55,10 @@ export class RunningCheck {
   /** For a TTL check: when its status was last reported. */
   #reportedMs: number;
   #isSecond = true;
-  /** Cancels the timer for the next run or for the TTL. undefined during a run. */
-  #forgetNext: (() => void) | undefined;
+  /** True for a check that was healthy before the agent's restart, until it succeeds or reaches its failure threshold. */
+  #isUnconfirmed = false;
+  /** Cancels the timer for the next run or for the TTL. */
+  #forgetNext = (): void => undefined;
   #forgetGivingUp = (): void => undefined;
 
   /** `before` is the check that this one replaces. Its result applies until this check has a result of its own. */
@@ -62,7 +67,9 @@ export class RunningCheck {
     this.#host = host;
     this.#status = before?.status ?? definition.status;
     this.output = before?.output ?? '';
-    if (before) this.#failures = before.#failures;
+    if (before) [this.#failures, this.#isUnconfirmed] = [before.#failures, before.#isUnconfirmed];
+    const slots = definition.way.type === 'script' ? host.scripts : host.connections;
+    this.#probes = new Probes(host.clock, slots, definition.timeoutMs);
     this.#reportedMs = host.clock.now();
   }
 
@@ -81,11 +88,10 @@ export class RunningCheck {
    * runs is critical until it has a result, because its program may not have survived the restart.
    */
   start(saved?: SavedCheck): void {
-    const { way, successBeforePassing } = this.definition;
+    const { way } = this.definition;
     if (saved && way.type !== 'ttl' && this.#status !== 'critical') {
       this.#status = 'critical';
-      // It had reached its threshold before the restart, so one success is enough.
-      this.#successes = successBeforePassing;
+      this.#isUnconfirmed = true;
     }
     this.#watchCritical();
     if (way.type === 'fixed') return;
@@ -101,24 +107,19 @@ export class RunningCheck {
 
   /**
    * Handles an unchanged registration, which keeps the status and the counters. It may come from a program that has
-   * just restarted, so a check that does not pass runs at once, and its time until deregistration starts again.
+   * just restarted, so the check runs at once, and its TTL and its time until deregistration start again.
    */
-  renew({ status }: CheckDefinition): void {
+  renew(): void {
     const { way } = this.definition;
     this.#watchCritical();
     if (way.type === 'fixed') return;
-    if (way.type === 'ttl') {
-      // Some programs repeat a registration with `Status: passing` as their heartbeat.
-      if (status !== 'critical') this.#reportedMs = this.#host.clock.now();
-    } else if (this.#status !== 'passing' && this.#forgetNext) {
-      this.#forgetNext();
-      void this.#run(way);
-    }
+    if (way.type === 'ttl') this.#reportedMs = this.#host.clock.now();
+    else void this.#run(way);
   }
 
   stop(): void {
-    this.#end.abort();
-    this.#forgetNext?.();
+    this.#probes.stop();
+    this.#forgetNext();
     this.#forgetGivingUp();
   }
 
@@ -128,53 +129,50 @@ export class RunningCheck {
     this.#set(status, output.slice(0, OUTPUT_BYTES));
   }
 
-  async #run(way: Exclude<CheckWay, { readonly type: 'ttl' | 'fixed' }>): Promise<void> {
+  async #run(way: RunWay): Promise<void> {
     const { clock, statusOf } = this.#host;
     const startedAt = clock.now();
-    this.#forgetNext = undefined;
+    this.#forgetNext();
     if (way.type === 'alias') {
       const { status, output } = statusOf(way);
+      this.#isUnconfirmed = false;
       this.#set(status, output);
     } else {
-      const slots = way.type === 'script' ? this.#host.scripts : this.#host.connections;
-      const result = await slots.run(() => this.#runOnce(way));
-      if (this.#end.signal.aborted) return;
+      const result = await this.#probes.run(way);
+      if (!result) return;
       this.#judge(result);
+      // A newer probe schedules the next run.
+      if (this.#probes.isBusy) return;
     }
+    const dueMs = startedAt + this.#nextPauseMs(way);
+    this.#forgetNext();
+    this.#forgetNext = clock.after(Math.max(0, dueMs - clock.now()), () => void this.#run(way));
+  }
+
+  #nextPauseMs(way: RunWay): number {
+    if (this.#isUnconfirmed) return RETRY_MS;
     const everyMs = way.type === 'alias' ? ALIAS_MS : this.definition.everyMs;
     // The pause before the second run is random, so that checks which were registered together do not keep running at
     // the same moment.
     const pauseMs = this.#isSecond ? everyMs * Math.random() : everyMs;
     this.#isSecond = false;
-    this.#forgetNext = clock.after(Math.max(0, startedAt + pauseMs - clock.now()), () => void this.#run(way));
-  }
-
-  async #runOnce(way: Parameters<typeof runCheck>[0]): Promise<CheckResult> {
-    const { timeoutMs } = this.definition;
-    const late = new AbortController();
-    const abort = (): void => late.abort();
-    const forget = this.#host.clock.after(timeoutMs, abort);
-    this.#end.signal.addEventListener('abort', abort, { once: true });
-    try {
-      return this.#end.signal.aborted
-        ? { status: 'critical', output: '' }
-        : await runCheck(way, timeoutMs, late.signal);
-    } finally {
-      forget();
-      this.#end.signal.removeEventListener('abort', abort);
-    }
+    return pauseMs;
   }
 
   /** Applies a result. Several results in a row may be needed before the status changes. */
   #judge({ status, output }: CheckResult): void {
     const { successBeforePassing, failuresBeforeWarning, failuresBeforeCritical } = this.definition;
     if (status !== 'critical') {
+      // An unconfirmed check had reached its threshold before the restart, so one success is enough.
+      if (this.#isUnconfirmed) this.#successes = successBeforePassing;
+      this.#isUnconfirmed = false;
       this.#failures = 0;
       this.#set(++this.#successes >= successBeforePassing ? status : this.#status, output);
       return;
     }
     this.#successes = 0;
     this.#failures++;
+    this.#isUnconfirmed &&= this.#failures < failuresBeforeCritical;
     if (this.#failures >= failuresBeforeCritical) this.#set('critical', output);
     else if (this.#status === 'passing' && this.#failures >= failuresBeforeWarning) this.#set('warning', output);
     else this.#set(this.#status, output);

@@ -266,7 +266,7 @@ export class LocalServices {
     const check = { running, origin };
     this.#checks.set(id, check);
     this.#byService.set(serviceId, (this.#byService.get(serviceId) ?? new Map()).set(id, check));
-    if (running === before) running.renew(definition);
+    if (running === before) running.renew();
     else running.start(saved);
     if (before && before.definition.serviceId !== serviceId) this.#update(before.definition.serviceId, true);
     if (definition.way.type === 'ttl') this.#onReport?.();

@@ -64,6 +64,19 @@ describe('blocking queries', () => {
     expect(wakeUps).toBe(before + 1);
   });
 
+  test('an expired answer is read again with the same index, and hides no change that is noticed later', async () => {
+    const index = indexOf(await ask(''));
+    const next = ask(`index=${index}`);
+    value = 'two';
+    queries.expire('a');
+    const read = await ask('');
+    await clock.pass(1000);
+    expect([textOf(read), indexOf(read), await isDone(next)]).toEqual(['"a two"', index, false]);
+    queries.notice('a');
+    await clock.pass(100);
+    expect(Number(indexOf(await next))).toBeGreaterThan(Number(index));
+  });
+
   test('a change touches only the queries that depend on it', async () => {
     const touched = new Set<string>();
     const wanted = { 'kv/a': false, 'kv/a/1': false, 'kv/a/10': false, 'kv/': true, 'kv/a/': true, 'kv/b/': true };

@@ -73,8 +73,11 @@ test('a new output of a failing check wakes nobody, and the next read has it', a
   const { agent, wakes } = await start();
   await agent.put('agent/check/fail/service:web?note=first');
   for (const line of ['health/service/web', 'health/checks/web', 'health/state/critical']) {
-    expect(await wakes(line, () => agent.put(`agent/check/fail/service:web?note=${line}`))).toBe(false);
-    expect(JSON.stringify(await agent.json(line))).toContain(`"Output":"${line}"`);
+    const changeAndRead = async () => {
+      await agent.put(`agent/check/fail/service:web?note=${line}`);
+      expect(JSON.stringify(await agent.json(line))).toContain(`"Output":"${line}"`);
+    };
+    expect(await wakes(line, changeAndRead)).toBe(false);
   }
 });
 
