@@ -8,14 +8,10 @@ export function differences<M>(
   const added = all.filter(({ id }) => !before.has(id));
   const changed = all.filter((instance) => {
     const old = before.get(instance.id);
-    return old !== undefined && old !== instance && publicText(old) !== publicText(instance);
+    return old !== undefined && old !== instance && JSON.stringify(old) !== JSON.stringify(instance);
   });
   const now = new Set(all.map(({ id }) => id));
   const removed = [...before.values()].filter(({ id }) => !now.has(id));
   if (added.length + changed.length + removed.length === 0) return undefined;
   return { added, removed, changed, all };
-}
-
-function publicText(instance: Instance<unknown>): string {
-  return JSON.stringify({ ...instance, health: undefined });
 }

@@ -321,7 +321,7 @@ function toInstance(
 ): Instance {
   // A dead member has instances only while it is kept during a mass loss.
   const isStale = memberHealth === 'lost' || status === STATUS.dead;
-  return Object.freeze({
+  const instance: Omit<Instance, 'health'> = {
     id,
     name: record.name,
     member: name,
@@ -334,6 +334,7 @@ function toInstance(
     weight: record.weight,
     since: record.since,
     isStale,
-    health: healthOf(record.status, memberHealth),
-  });
+  };
+  Object.defineProperty(instance, 'health', { value: healthOf(record.status, memberHealth) });
+  return Object.freeze(instance as Instance);
 }

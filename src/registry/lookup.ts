@@ -34,10 +34,15 @@ export function makeLookup(hosts: HostNames): Lookup {
     }
     try {
       const picks = hosts.upstream(hostname).sample(RECORDS);
-      callback(
-        null,
-        picks.map(({ host, port }) => ({ address: host, family: isIPv6(host) ? 6 : 4, port, ttl: TTL_MS })),
-      );
+      const records = picks.map(({ host, port }) => ({
+        address: host,
+        family: isIPv6(host) ? 6 : 4,
+        port,
+        ttl: TTL_MS,
+      }));
+      // undici alternates between the address families of an answer, whatever their shares. So an answer has only one.
+      const ofOneFamily = records.filter(({ family }) => family === records[0]?.family);
+      callback(null, ofOneFamily);
     } catch (error) {
       callback(error as Error, []);
     }

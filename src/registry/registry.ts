@@ -298,7 +298,7 @@ export class Registry<S extends ServicesOf<S> = Services> {
 
   /**
    * A `lookup` for the DNS interceptor of undici. It picks instances round-robin, and does not learn of failed calls.
-   * Prefer fetch().
+   * An answer is valid for 250 ms, and has addresses of one family. Prefer fetch().
    */
   readonly lookup: Lookup;
 

@@ -53,7 +53,7 @@ export interface Instance<M = Meta> {
    * that this node suspects its own network (docs/edge-cases.md).
    */
   readonly isStale: boolean;
-  /** @internal What every reader of the registry judges the instance by. */
+  /** @internal What every reader of the registry judges the instance by. Not enumerable, so a copy lacks it. */
   readonly health: Health;
 }
 

@@ -233,6 +233,20 @@ describe('registry.lookup', () => {
     expect(counts[0] / 200).toBeCloseTo(0.25, 1);
   });
 
+  it('one IPv6 instance among four IPv4 instances gets a fifth of the requests', async () => {
+    const { registry } = await alone(4);
+    await registry.register({ name: 'web', host: '::1', port: 5 });
+    const ports: number[] = [];
+    const dispatch = interceptors.dns({ lookup: registry.lookup })(({ origin }) => {
+      ports.push(Number(new URL(origin).port));
+      return true;
+    });
+    let nowMs = Date.now();
+    vi.spyOn(Date, 'now').mockImplementation(() => nowMs);
+    for (let i = 0; i < 2000; i++, nowMs += 50) dispatch({ origin: WEB, path: '/', method: 'GET' }, {});
+    for (let one = 1; one <= 5; one++) expect(shareOf(ports, (port) => port === one)).toBeCloseTo(0.2, 1);
+  });
+
   it.each([2, 3, 7, 8])('a client that uses only the first two records reaches %i instances evenly', async (count) => {
     const { registry } = await alone(count);
     const ports: number[] = [];

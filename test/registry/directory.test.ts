@@ -1,3 +1,4 @@
+import { deepStrictEqual } from 'node:assert';
 import { describe, expect, it } from 'vitest';
 import { Directory } from '../../src/registry/directory.ts';
 import { encodeRecord, INSTANCES_MAX } from '../../src/registry/record.ts';
@@ -19,6 +20,18 @@ const record = (since: number): Uint8Array =>
   );
 
 describe('the directory', () => {
+  it('an instance shows only its public fields, and equals its JSON copy', () => {
+    const directory = new Directory(() => {});
+    directory.setMember(member('a'));
+    directory.write('a', 'web:1', record(1));
+    const [instance] = directory.all('web');
+    expect(Object.keys(instance).join()).toBe(
+      'id,name,member,host,port,status,ownStatus,tags,meta,weight,since,isStale',
+    );
+    deepStrictEqual(instance, JSON.parse(JSON.stringify(instance)));
+    expect(instance.health).toBe('passing');
+  });
+
   // A process was started again under another name, and its old member is not yet known to be dead.
   it('an address that two members claim is offered once, as the instance that was registered last', () => {
     const directory = new Directory(() => {});
@@ -72,6 +85,7 @@ describe('the directory', () => {
       const ids = followed.all('web').map(({ id }) => id);
       expect(ids).toEqual(ids.toSorted());
       expect(followed.all('web')).toEqual(fresh.all('web'));
+      expect(followed.all('web').map(({ health }) => health)).toEqual(fresh.all('web').map(({ health }) => health));
       expect(followed.list('web', undefined)).toEqual(fresh.list('web', undefined));
     }
   });
