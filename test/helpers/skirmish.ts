@@ -5,15 +5,16 @@ import { Simulation } from '../../src/sim/index.ts';
 import { rejectAt, stopProxy } from '../../src/sim/network/middleboxes.ts';
 import { Prng } from '../../src/util/prng.ts';
 
-export function playSkirmish(seed: number, sizes = [2, 2, 3, 4, 6, 9]): void {
+export function playSkirmish(seed: number, sizes = [2, 2, 3, 4, 6, 9], zones: readonly string[] = []): void {
   const random = new Prng(seed);
   const pick = <T>(...values: T[]): T => values[random.below(values.length)] as T;
   const sim = new Simulation({ seed, history: 0 });
-  const plainShare = pick(0, 0, 0.5, 1);
+  const plainShare = zones.length > 0 ? 0 : pick(0, 0, 0.5, 1);
   const add = () => {
     const { size } = sim.nodes;
     const tuning = size > 1 && random.unit() < plainShare ? { ...tuningOf('lan'), extensions: pick(true, false) } : {};
-    return sim.addNode(`n${size}`, { tuning, seeds: size > 0 ? ['n0'] : [] });
+    const zone = zones.length > 0 ? { zone: zones[size % zones.length] } : {};
+    return sim.addNode(`n${size}`, { ...zone, tuning, seeds: size > 0 ? ['n0'] : [] });
   };
   for (let count = pick(...sizes); count > 0; count--) add();
   sim.joinAll();

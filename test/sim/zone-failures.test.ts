@@ -51,6 +51,31 @@ test.for([40, 150])(
   },
 );
 
+test.for([
+  { lineMs: 150, loss: 0 },
+  { lineMs: 30, loss: 0.1 },
+])(
+  'while the LAN of a zone is down, members stay alive through other zones, and a crash is still found: %o',
+  LONG_SWEEP,
+  ({ lineMs, loss }) => {
+    for (const seed of SEEDS) {
+      const { sim, lines } = zonedCluster({ sizes: [3, 4], lineMs, seed });
+      sim.run(5000);
+      lines.loss = loss;
+      sim.rule(({ from, to }) => (zoneOfName(from) === 'rome' && zoneOfName(to) === 'rome' ? 'drop' : undefined));
+      // A round-robin probe can end before the first ack comes through another zone. That zone does not believe it.
+      sim.run(3000);
+      const early = deaths(sim);
+      expect(early.filter((line) => line.startsWith('paris'))).toEqual([]);
+      sim.run(17_000);
+      expect(deaths(sim)).toEqual(early);
+      sim.crash('rome-1');
+      sim.run(10_000);
+      expect(deaths(sim)).toContain('paris-2: rome-1');
+    }
+  },
+);
+
 // Guarantee member-9
 test.for(['to', 'from'] as const)(
   'a zone is lost within 8 s when no packet passes %s it, and nobody dies',

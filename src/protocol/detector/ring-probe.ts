@@ -22,12 +22,13 @@ type Event = EventOf<typeof RING_PROBE>;
 /** Probers of other zones are taken from a sample of this many members, the most that the table picks in one call. */
 const REMOTE_SAMPLE = 64;
 /** Half of this many requests to other zones must get a nack. A few get through even if we lose most of our packets. */
-const REMOTE_REQUESTS = 8;
+const REMOTE_REQUESTS = 16;
 
 interface Ring {
   readonly successor: number;
   /** The indirect prober that last reached a member that we could not reach directly. The next probe asks it first. */
   readonly lastProber: number | undefined;
+  remoteAckMs: number;
   hasHeartbeats(nowMs: number, probe: RingProbe): boolean;
   onAck(nowMs: number, probe: RingProbe, isForwarded: boolean): void;
   onStreamAck(nowMs: number, probe: RingProbe): void;
@@ -61,6 +62,7 @@ export class RingProbe extends Ping<ProbeParts> {
   #poll: MajorityPoll | undefined;
   /** The ping that probers of other zones send for us. */
   #remotePing: Ping | undefined;
+  #hasRemoteAck = false;
 
   constructor(parts: ProbeParts, ring: Ring, slot: number, waitedMs: number) {
     super(parts, slot);
@@ -185,6 +187,7 @@ export class RingProbe extends Ping<ProbeParts> {
 
   /** Chooses the state machine event that ends a stage in which we got no direct ack. The first match wins. */
   #evidence(nowMs: number): Event {
+    if (this.#hasRemoteAck) return 'remote ack';
     if (this.#poll?.ackedBy !== undefined) return 'indirect ack';
     // In a cluster of two there is no indirect prober to ask, so the silence counts as corroborated.
     const isCorroborated = this.#nacks > 0 || this.#isOnlyPeer;
@@ -250,8 +253,12 @@ export class RingProbe extends Ping<ProbeParts> {
     const probers = [...pickedSlots(kernels.table, picked)].filter((one) => !scope.has(one) && members.hasAddress(one));
     let lacking = REMOTE_REQUESTS / 2;
     this.#remotePing = new Ping(this.port, this.slot, (isAck) => {
-      if (isAck) this.onAck(timers.nowMs, 0);
-      else if (--lacking === 0 && this.stage === 'remote') {
+      if (isAck && this.stage !== 'remote') this.onAck(timers.nowMs, 0);
+      else if (isAck) {
+        this.#hasRemoteAck = true;
+        this.#ring.remoteAckMs = timers.nowMs;
+        this.endAt(timers.nowMs);
+      } else if (--lacking === 0 && this.stage === 'remote') {
         this.#nacks++;
         // A prober sends its nack early. The member's ack needs another round trip between the zones, so wait that long.
         this.endAt(2 * timers.nowMs - nowMs);
@@ -297,9 +304,9 @@ export class RingProbe extends Ping<ProbeParts> {
   }
 
   /**
-   * Ends the probe as inconclusive, because no indirect prober has answered. Either our own network is at fault, or
-   * the probers do not know the member. The latter can happen if it is unverified: we have only heard of it from
-   * others.
+   * Ends the probe as inconclusive, because no indirect prober of our zone has answered. Either our own network is at
+   * fault, or the probers do not know the member. The latter can happen if it is unverified: we have only heard of it
+   * from others.
    */
   #endInconclusive(nowMs: number): void {
     const { awareness, reachability, stats, unverified } = this.port.context;

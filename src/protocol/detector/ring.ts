@@ -4,7 +4,7 @@ import type { Address } from '../../util/address.ts';
 import { ringDistance, ringPosition } from '../../util/ring.ts';
 import { STATUS } from '../../wire/constants.ts';
 import { scaledProbeIntervalMs } from '../base/math.ts';
-import { TIMER } from '../base/timers.ts';
+import { LONG_AGO_MS, TIMER } from '../base/timers.ts';
 import type { Context } from '../table/context.ts';
 import { BURST } from '../table/join-burst.ts';
 import { watchRow } from '../table/table-fields.ts';
@@ -33,6 +33,8 @@ export class Ring {
    * prober first.
    */
   lastProber: number | undefined;
+  /** When another zone last reached a member for us, while nobody of our own zone answered. */
+  remoteAckMs = LONG_AGO_MS;
   /** The last probe that ended without an ack, and the last probe that was answered only over a stream. */
   #unanswered: RingProbe | undefined;
   #tcpOnly: RingProbe | undefined;

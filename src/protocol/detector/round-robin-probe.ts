@@ -19,7 +19,11 @@ export interface AckReaders {
 interface RoundRobin {
   readonly probes: Few<RoundRobinProbe>;
   readonly readers: AckReaders;
-  readonly ring: { probe(slot: number, waitedMs: number): void; lacksProbers(sinceMs: number): boolean };
+  readonly ring: {
+    readonly remoteAckMs: number;
+    probe(slot: number, waitedMs: number): void;
+    lacksProbers(sinceMs: number): boolean;
+  };
   silenceMs(nowMs: number): number;
 }
 
@@ -226,6 +230,8 @@ export class RoundRobinProbe extends Ping<ProbeParts> {
   #isOurFault(nowMs: number): boolean {
     const { context } = this.port;
     if (!this.#areOthersSilent || !areBothFast(context, this.slot)) return false;
+    // Other zones reach a member that we cannot, so our LAN is broken. Ring probes still find deaths through those zones.
+    if (nowMs - this.#roundRobin.ring.remoteAckMs < lossyLinkMs(context.config)) return true;
     const silenceMs = this.#roundRobin.silenceMs(nowMs);
     if (this.#nacksExpected + 2 < context.scope.aliveCount) return silenceMs < lossyLinkMs(context.config);
     // In a cluster this small, every other member was an indirect prober, and all of them may really have failed. So

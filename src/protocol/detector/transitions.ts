@@ -89,6 +89,9 @@ export const RING_PROBE = new StateMachine('ring probe', [
   ['remote', 'nack', 'confirming'],
   ['remote', 'no nack', 'inconclusive'],
   ['remote', 'heartbeats', 'stream'],
+  // Other zones reach the member, but nobody of our zone answers us, so our LAN is at fault. A success would improve our
+  // health score, and we would then accuse members more often.
+  ['remote', 'remote ack', 'inconclusive'],
   ['confirming', 'silence', 'suspect'],
   // A rare case: the probe began in a cluster of two, without indirect probers. A third member has joined since and
   // could act as one, but it has sent no nack.
