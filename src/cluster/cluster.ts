@@ -666,7 +666,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
    * Age is `startedAt`; members without one count as young, and on a tie the name that sorts first wins.
    */
   oldest(options: OldestOptions = {}): Member | undefined {
-    return this.#leavers.choose(this.members({ all: true }), (all) => [oldestOf(all, options) ?? []].flat())[0];
+    return oldestOf(this.members({ all: true }), options);
   }
 
   /** The zones of the cluster: their members, and whether they can be reached (docs/datacenters.md). */

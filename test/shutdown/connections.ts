@@ -188,6 +188,29 @@ export const CONNECTION_ROWS: Row[] = [
     expected: ['bye', clean('pool ended')],
   },
   {
+    name: "a wrapper's close() answers its long poll before the deadline",
+    program: `
+      let poll;
+      const server = await listen(http.createServer((_, response) => ((poll = response), log('busy'))));
+      cluster.shutdownOnSignals({ close: { server, close: (done) => (poll.end('bye'), server.close(done)) } });`,
+    async observe(scene) {
+      const answer = scene.body();
+      await scene.until('busy');
+      return Promise.all([answer, scene.ending()]);
+    },
+    expected: ['bye', clean()],
+  },
+  {
+    name: 'a socket that was passed to a child process is not waited for',
+    program: `
+      const code = "process.on('message', (_, socket) => socket.end('child'))";
+      const child = (await import('node:child_process')).spawn(process.execPath, ['-e', code], { stdio: ['ignore', 'ignore', 'ignore', 'ipc'] });
+      const server = (await import('node:net')).createServer({ pauseOnConnect: true }, (socket) => child.send('', socket));
+      cluster.shutdownOnSignals({ close: await listen(server) });`,
+    observe: async (scene) => [await text(await scene.connect()), await scene.ending()],
+    expected: ['child', clean()],
+  },
+  {
     name: 'a synchronous close() is not waited for, and one that takes its callback indirectly is',
     program: `
       const server = await listen(http.createServer());

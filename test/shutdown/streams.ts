@@ -95,6 +95,14 @@ export const STREAM_ROWS: Row[] = [
     expected: ['xy', clean()],
   })),
   {
+    name: 'a larger `timeoutMs` allows an event stream longer pauses',
+    program: `
+      const server = await listen(http.createServer((_, response) => (${EVENTS}, signalled.then(() => sleep(4000)).then(() => response.end('y')))));
+      cluster.shutdownOnSignals({ close: server, timeoutMs: 30_000 });`,
+    observe: readStream(),
+    expected: ['xy', clean()],
+  },
+  {
     name: 'a running request still writes to a silent event stream',
     program: `
       let events;
@@ -139,7 +147,7 @@ export const STREAM_ROWS: Row[] = [
     program: `${WS}
       const server = await listen(http.createServer());
       new WebSocketServer({ server }).on('connection', (socket) => setInterval(() => socket.send('tick'), 50));
-      cluster.shutdownOnSignals({ close: [server, () => pool.query(10).then(log), pool.end], timeoutMs: 9000 });`,
+      cluster.shutdownOnSignals({ close: [server, () => pool.query(2500).then(log), pool.end], timeoutMs: 9000 });`,
     observe: stayOpen,
     expected: [['tick', 1001], clean('warning: close[0] cuts off 1 open connection: WebSocket', 'row', 'pool ended')],
   },

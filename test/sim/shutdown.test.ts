@@ -113,22 +113,19 @@ describe('work that runs when a shutdown begins', () => {
     expect([steps, warnings[0]]).toEqual([['flush', 'pool'], ['HEARSAY_SHUTDOWN']]);
   });
 
-  it.each([
-    ['owners', (cluster, key) => cluster.owners(key)[0], 1],
-    ['oldest', (cluster) => cluster.oldest(), 0],
-  ])('each job reaches a member that %s() chooses, and its result arrives', LONG, async (_, choose, leaver) => {
+  it('each job reaches a member that owners() chooses, and its result arrives', LONG, async () => {
     const { sim, clusters, warnings } = await scene(3);
     const source = clusters[2];
     const results = listen(sim, source, 'done');
     for (const cluster of clusters)
       cluster.subscribe('jobs', async ({ data }) => {
-        if (!choose(cluster, data.join()).isSelf) return;
+        if (!cluster.owners(data.join())[0].isSelf) return;
         await sleep(sim, cluster.name, 1000);
         await cluster.publish('done', data);
       });
     const traffic = publishSteadily(sim, [source], 'jobs');
     await traffic(300);
-    await Promise.all([clusters[leaver].leave(), traffic(1500)]);
+    await Promise.all([clusters[1].leave(), traffic(1500)]);
     await sim.runAsync(2000);
     expect([new Set(results.ids).size, results.gaps, warnings.flat()]).toEqual([1800, [], []]);
     // Both the old and the new owner take those that are under way with the notice.
@@ -158,23 +155,47 @@ describe('work that runs when a shutdown begins', () => {
     expect([heard.ids.length, heard.gaps]).toEqual([40, []]);
   });
 
-  it("during leave(), a running listener reaches the only host's shards, and otherwise these get messages", async () => {
-    const { sim, clusters } = await scene(3);
+  it.each([
+    ['leave()', (cluster) => cluster.leave()],
+    ['a shutdown with a server', (cluster) => cluster.shutdown({ close: createServer() })],
+    ['a shutdown with a function', (cluster) => cluster.shutdown({ close: () => {} })],
+  ])("in %s, the messages that wait reach the only host's shards", async (_, end) => {
+    const { sim, clusters } = await scene(1);
+    const [host] = clusters;
+    let calls = 0;
+    const shards = host.shards('s', { count: 1, gain: () => ({}), answer: () => `${++calls}` });
+    await shards.ready();
+    host.subscribe('job', async () => sleep(sim, 'n0', 500).then(() => shards.ask('k')));
+    for (let i = 0; i < 100; i++) void host.publish('job', '');
+    await end(host);
+    expect(calls).toBe(100);
+  });
+
+  it('an entry that follows the server gets the reply that it awaits, and a quick one is followed by no call', async () => {
+    const { sim, clusters, warnings } = await scene(2);
+    const [peer, leaver] = clusters;
+    const steps = [];
+    peer.subscribe('ask', () => peer.publish('reply', ''));
+    const reply = new Promise((resolve) => leaver.subscribe('reply', resolve));
+    leaver.subscribe('tick', () => void (steps.includes('pool') && steps.push('late')));
+    leaver.answer(() => 'self');
+    const job = async () => {
+      await leaver.publish('ask', '').then(() => reply);
+      steps.push(textOf((await leaver.ask(['n1'], '')).answers.get('n1')));
+    };
+    const close = [createServer(), job, () => steps.push('pool')];
+    await Promise.all([leaver.shutdown({ close }), publishSteadily(sim, [peer], 'tick')(500)]);
+    expect([steps, warnings.flat()]).toEqual([['self', 'pool'], []]);
+  });
+
+  it("a caller's owners() skips a member whose handlers have ended, and oldest() stays", async () => {
+    const { sim, clusters } = await scene(2);
+    const [leaver, caller] = clusters;
+    leaver.answer(async () => 'ok');
     const seen = [];
-    const [busy, idle] = [0, 1].map((i) => {
-      const lose = () =>
-        new Promise((resolve) =>
-          i === 0 ? resolve('') : clusters[i].subscribe('tick', () => resolve(String(seen.push('message')))),
-        );
-      return clusters[i].shards(`s${i}`, { count: 1, gain: () => ({}), answer: () => 'shard', lose, onLoss() {} });
-    });
-    await Promise.all([busy.ready(), idle.ready()]);
-    clusters[0].subscribe('job', async () => seen.push(textOf(await sleep(sim, 'n0', 500).then(() => busy.ask('k')))));
-    clusters[1].subscribe('other', () => {});
-    await clusters[2].publish('job', '');
-    await sim.runAsync(100);
-    await Promise.all([clusters[0].leave(), clusters[1].leave(), publishSteadily(sim, [clusters[2]], 'tick')(300)]);
-    expect(new Set(seen)).toEqual(new Set(['message', 'shard']));
+    const look = () => seen.push(...caller.owners('k', { copies: 2 }), leaver.oldest(), caller.oldest());
+    await leaver.shutdown({ close: [createServer(), () => sleep(sim, 'n0', 10).then(look)] });
+    expect(seen.map(({ name }) => name)).toEqual(['n1', 'n0', 'n0']);
   });
 
   it.each([

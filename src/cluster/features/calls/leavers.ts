@@ -15,14 +15,15 @@ export interface LeaversPort {
 
 /**
  * The members that are leaving. A member ends its subscriptions before it leaves, so that its listeners can finish. If
- * owners() or oldest() still chose it meanwhile, the messages for which it is responsible would reach nobody.
+ * owners() still chose it meanwhile, the messages for which it is responsible would reach nobody.
  */
 export class Leavers {
   readonly #port: LeaversPort;
   /** The start time of each, by name. */
   readonly #leaving = new Map<string, Member['startedAt']>();
-  /** Only a program that divides its work by membership needs the notice. */
-  #isUsed = false;
+  /** True once the program has called owners(). */
+  isUsed = false;
+  #announced: Promise<unknown> | undefined;
 
   constructor(port: LeaversPort) {
     this.#port = port;
@@ -30,7 +31,7 @@ export class Leavers {
 
   /** Passes `choose` the members that stay. If it finds none among them, it gets all. */
   choose<T>(all: readonly Member[], choose: (members: readonly Member[]) => readonly T[]): readonly T[] {
-    this.#isUsed = true;
+    this.isUsed = true;
     if (this.#leaving.size === 0) return choose(all);
     const chosen = choose(all.filter((one) => !this.#isLeaving(one)));
     return chosen.length > 0 ? chosen : choose(all);
@@ -45,13 +46,14 @@ export class Leavers {
     this.#leaving.delete(name);
   }
 
-  /** The others take over first. This member stays responsible for whatever it receives until `unsubscribe` has ended. */
-  async announceWhile(unsubscribe: () => Promise<void>): Promise<void> {
-    const port = this.#port;
-    if (!this.#isUsed || this.#leaving.has(port.self())) return unsubscribe();
-    await within(port.clock, NOTICE_MS, port.notifyAll());
-    await unsubscribe();
-    this.add(port.self());
+  /** Lets the others take over. This member stays responsible for whatever it receives until addSelf(). */
+  announce(): Promise<unknown> {
+    this.#announced ??= within(this.#port.clock, NOTICE_MS, this.#port.notifyAll());
+    return this.#announced;
+  }
+
+  addSelf(): void {
+    if (this.#announced) this.add(this.#port.self());
   }
 
   #isLeaving({ name, startedAt }: Member): boolean {

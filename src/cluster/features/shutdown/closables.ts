@@ -16,6 +16,13 @@ interface Framework {
   addresses?(): unknown[];
 }
 
+export interface DrainPort {
+  warn(what: string): void;
+  onOnlyStreams(): void;
+  /** Ends what must end before the entry's close() begins. */
+  finishWork(): Promise<void>;
+}
+
 const watchedServers = new WeakMap<Server, ServerConnections>();
 const watchedClients = new WeakMap<object, WebSocketClients>();
 
@@ -43,20 +50,29 @@ export class Entry {
     return this.#servers.length > 0 || this.#clients !== undefined;
   }
 
-  /** False for a server whose close() ends nothing but its connections. */
-  get mayEndResources(): boolean {
-    return !(this.#closable instanceof Server || this.#clients);
+  /** Whether it has a server, and its close() may also end other things. */
+  get isFramework(): boolean {
+    return this.#servers.length > 0 && !(this.#closable instanceof Server);
   }
 
   /** Stops accepting, and resolves when the connections have ended. Whatever else the entry closes waits for close(). */
-  async drain(limits: StreamLimits, warn: (what: string) => void): Promise<void> {
+  async drain(limits: StreamLimits, port: DrainPort): Promise<void> {
     const closable = this.#closable;
+    const { warn } = port;
     // Fastify and Socket.IO end their long-lived connections in close(), and all else after their server has closed.
-    const closesServerFirst = hasMethods(closable, ['addHook']) || hasMethods(closable, ['serverSideEmit']);
+    const closesServerFirst =
+      !this.isFramework || hasMethods(closable, ['addHook']) || hasMethods(closable, ['serverSideEmit']);
+    let isOverdue = false;
     const options: DrainOptions = {
       ...limits,
       onCut: (names) => warn(`cuts off ${describeConnections(names.length, names)}`),
       onCalm: () => closesServerFirst && void this.#begin(),
+      onOnlyStreams: port.onOnlyStreams,
+      // What remains may be long polls, which only the entry can answer.
+      onOverdue: () => {
+        if (!isOverdue && !this.#closed) void Promise.allSettled([port.finishWork()]).then(() => this.#begin());
+        isOverdue = true;
+      },
     };
     if (this.#clients) return this.#clients.drain(options, this.#begin());
     const [{ server, isHttp }] = this.#servers as [ServerConnections];
@@ -71,7 +87,8 @@ export class Entry {
 
   close(): Promise<void> {
     for (const server of this.#servers) server.release();
-    return this.#closed ?? close(this.#closable);
+    this.#closed ??= close(this.#closable);
+    return this.#closed;
   }
 
   /** Ends all connections now, and describes them. */

@@ -3,7 +3,7 @@ import { type Clock, TIMER_MS_MAX } from '../../../util/clock.ts';
 import { within } from '../../../util/deadline.ts';
 import { HearsayError } from '../../../util/errors.ts';
 import type { Entry } from './closables.ts';
-import { SILENCE_MS, type StreamLimits } from './streams.ts';
+import { SILENCE_MS, type StreamLimits, SWEEP_MS } from './streams.ts';
 
 /** The time for each entry of `close`, unless `timeoutMs` limits them together, ms. */
 const ENTRY_MS = 10_000;
@@ -43,9 +43,17 @@ export class Closer {
     return this.#timeoutMs === undefined ? undefined : this.#sharedMs;
   }
 
-  async drain(entry: Entry): Promise<void> {
-    const drained = entry.drain(this.#streamLimits, (what) => this.#warn(entry, what));
-    if ((await this.#wait(entry, drained)) && this.#sharedMs !== 0) await within(this.#port.clock, PARTING_MS, drained);
+  async drain(entry: Entry, finishWork: () => Promise<void>): Promise<void> {
+    const [leftMs, warn] = [this.#sharedMs, (what: string): void => this.#warn(entry, what)];
+    let streamsMs = 0;
+    const onOnlyStreams = (): void => {
+      streamsMs += SWEEP_MS;
+    };
+    const drained = entry.drain(this.#streamLimits, { warn, onOnlyStreams, finishWork });
+    if (await this.#wait(entry, drained)) {
+      if (this.#sharedMs !== 0) await within(this.#port.clock, PARTING_MS, drained);
+      // The wait for streams must not take the time of the later entries, which may save data.
+    } else if (leftMs !== undefined) this.#sharedMs = Math.min(leftMs, (this.#sharedMs as number) + streamsMs);
   }
 
   async close(entry: Entry): Promise<void> {
@@ -55,11 +63,12 @@ export class Closer {
   get #streamLimits(): StreamLimits {
     if (this.#timeoutMs === undefined) {
       const ms = Math.max(SILENCE_MS, this.#startMs + STREAM_SHARE * ENTRY_MS - this.#port.clock.now());
-      return { webSocketMs: ms, eventStreamMs: ms };
+      return { webSocketMs: ms, eventStreamMs: ms, eventSilenceMs: SILENCE_MS };
     }
-    // A WebSocket that never falls silent must not take the time of the later entries.
+    // A WebSocket that never falls silent must end before the deadline, and also where there is none.
     const webSocketMs = STREAM_SHARE * (this.#timeoutMs > 0 ? (this.#sharedMs as number) : ENTRY_MS);
-    return { webSocketMs, eventStreamMs: Number.POSITIVE_INFINITY };
+    const eventSilenceMs = SILENCE_MS * Math.max(1, (this.#sharedMs as number) / ENTRY_MS);
+    return { webSocketMs, eventStreamMs: Number.POSITIVE_INFINITY, eventSilenceMs };
   }
 
   /** Resolves with true when it has given the work up. */

@@ -3,7 +3,9 @@ import { within } from '../../../util/deadline.ts';
 import type { WarningCode } from '../../../util/errors.ts';
 import type { ClusterShards } from '../calls/cluster-shards.ts';
 import type { Leavers } from '../calls/leavers.ts';
+import type { Requests } from '../calls/requests.ts';
 import type { PubSub } from '../topics/pubsub.ts';
+import { HeldListeners } from './held-listeners.ts';
 import type { RunningCalls } from './running-calls.ts';
 
 /** Even a `timeoutMs` of 0 gives listeners only this long, because one that hangs must not block the exit, ms. */
@@ -15,6 +17,7 @@ export interface WorkingNode {
   readonly shards: ClusterShards;
   readonly pubSub: PubSub;
   readonly leavers: Leavers;
+  readonly requests: Requests;
   readonly running: RunningCalls;
   warn(code: WarningCode, fields: object, message: string): void;
 }
@@ -25,6 +28,7 @@ export class ClusterWork {
   leftMs: number;
   readonly #node: WorkingNode;
   readonly #limitMs: number;
+  #held: HeldListeners | undefined;
 
   constructor(node: WorkingNode, limitMs: number) {
     this.#node = node;
@@ -32,33 +36,64 @@ export class ClusterWork {
     this.leftMs = this.#limitMs;
   }
 
-  /** Shards may need the subscriptions, so those end last, unless running calls may need the shards. */
+  /** Listeners may call the shards that no other host has taken, so those end last. */
   async end(): Promise<void> {
-    const { shards, pubSub, leavers, running } = this.#node;
+    const { shards, pubSub, leavers } = this.#node;
     await shards.handOver();
-    if (running.isIdle) await shards.drain();
     if (pubSub.subscriptions.isUsed) {
-      const ended = leavers.announceWhile(() => pubSub.unsubscribe());
-      if (!(await this.#wait(ended)) && pubSub.hasBacklog) this.#warn('its subscriptions have got their last messages');
+      if (leavers.isUsed) await this.#wait(leavers.announce());
+      await this.#wait(pubSub.unsubscribe());
+      await this.#deliver();
+      leavers.addSelf();
     }
     await this.finishCalls();
     await shards.drain();
   }
 
-  /** Waits for the calls that run now. */
-  async awaitRunning(): Promise<boolean> {
-    const { running } = this.#node;
-    return running.isIdle || this.#wait(running.finished());
+  /** Like end(), before the entries that follow a server. With `isMoreToClose`, the others stop choosing this member. */
+  async endBeforeClosing(isMoreToClose: boolean): Promise<void> {
+    const { clock, shards, pubSub, leavers, requests } = this.#node;
+    const { subscriptions } = pubSub;
+    if (isMoreToClose ? subscriptions.isUsed || requests.hasHandlers : subscriptions.isUsed && leavers.isUsed)
+      await leavers.announce();
+    if (isMoreToClose) requests.refuse();
+    if (subscriptions.isUsed) {
+      await this.#deliver();
+      this.#held = new HeldListeners(subscriptions, clock);
+    }
+    leavers.addSelf();
+    await this.finishCalls();
+    await this.during(shards.drain() ?? Promise.resolve());
   }
 
-  /** Like awaitRunning(), and gives up those that are late. */
+  /** Awaits a step that follows endBeforeClosing(). */
+  async during(step: Promise<unknown>): Promise<void> {
+    await (this.#held?.during(step) ?? step);
+  }
+
+  /** Waits for the messages that have arrived, and for the calls that run then. */
+  async catchUp(): Promise<void> {
+    if (this.#node.pubSub.subscriptions.isUsed) await this.#wait(this.#node.pubSub.delivered());
+    await this.#awaitRunning();
+  }
+
+  /** Waits for the calls that run now, and gives up those that are late. */
   async finishCalls(): Promise<void> {
-    if (await this.awaitRunning()) return;
+    if (await this.#awaitRunning()) return;
     const names = this.#node.running.giveUp();
     if (names.length > 0) this.#warn(`these have finished: ${names.slice(0, NAMES_MAX).join(', ')}`);
   }
 
-  async #wait(work: Promise<void>): Promise<boolean> {
+  async #deliver(): Promise<void> {
+    if (!(await this.#wait(this.#node.pubSub.delivered()))) this.#warn('its listeners have got their last messages');
+  }
+
+  async #awaitRunning(): Promise<boolean> {
+    const { running } = this.#node;
+    return running.isIdle || this.#wait(running.finished());
+  }
+
+  async #wait(work: Promise<unknown>): Promise<boolean> {
     const { clock } = this.#node;
     const beganMs = clock.now();
     const isDone = await within(clock, Math.max(1, Math.ceil(this.leftMs)), work);

@@ -1,8 +1,15 @@
 // Nothing that a program does during the end of its node ends its process.
 import { inspect } from 'node:util';
 import { errorMessage } from '../../../util/error-message.ts';
+import type { ErrorCode } from '../../../util/errors.ts';
 
 const FAILURES_MAX = 10;
+const REFUSALS: readonly ErrorCode[] = [
+  'ERR_CLUSTER_STOPPED',
+  'ERR_MAP_CLOSED',
+  'ERR_SHARD_UNAVAILABLE',
+  'ERR_OUTCOME_UNKNOWN',
+];
 
 /** `await` calls the then() of a subclass, so this promise knows whether anybody has asked for its outcome. */
 class LateCall<T> extends Promise<T> {
@@ -37,11 +44,11 @@ export function failureWarner(warn: (message: string) => void): (what: string, e
     if (seen.has(message) || seen.size > FAILURES_MAX) return;
     seen.add(message);
     if (seen.size > FAILURES_MAX) warn('more calls have failed during the end of this node, and are not listed');
-    else warn(`${what} has failed during the end of this node: ${isOfHearsay(error) ? message : inspect(error)}`);
+    else warn(`${what} has failed during the end of this node: ${isRefusal(error) ? message : inspect(error)}`);
   };
 }
 
-/** By name, since a process may have loaded several copies of this package. */
-export function isOfHearsay(error: unknown): boolean {
-  return error instanceof Error && error.name === 'HearsayError';
+/** Whether a call has failed because its node is ending. By code, since a process may have several copies of hearsay. */
+export function isRefusal(error: unknown): boolean {
+  return REFUSALS.includes((error as { readonly code?: ErrorCode } | undefined)?.code as ErrorCode);
 }

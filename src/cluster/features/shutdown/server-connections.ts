@@ -28,6 +28,10 @@ export interface DrainOptions extends StreamLimits {
   onCut(names: readonly string[]): void;
   /** Called in each sweep in which connections remain, but none is about to send a request or awaits a WebSocket's answer. */
   onCalm(): void;
+  /** Called in each sweep in which only streams remain. */
+  onOnlyStreams(): void;
+  /** Called in each sweep in which requests remain although the time of the streams is over. */
+  onOverdue(): void;
 }
 
 /** The connections of a server, by what they do now. */
@@ -95,7 +99,7 @@ export class ServerConnections {
     const { server } = this;
     const closeIdle = server.closeIdleConnections?.bind(server);
     let isDrained = !server.listening;
-    if (isDrained && this.#sockets.size === 0) return;
+    if (isDrained && !this.#hasSockets) return;
     if (this.isHttp) {
       // A listener for 'request' would switch an HTTP/2 server to its compatibility API.
       if (server.listenerCount('request') > 0) server.prependListener('request', this.#onRequest);
@@ -108,7 +112,7 @@ export class ServerConnections {
       this.#sweeper = setInterval(sweep, SWEEP_MS).unref();
     }
     await new Promise<void>((resolve) => {
-      this.#onClosed = () => isDrained && this.#sockets.size === 0 && resolve();
+      this.#onClosed = () => isDrained && !this.#hasSockets && resolve();
       if (isDrained) return;
       this.#held = new HeldClose(server, () => {
         isDrained = true;
@@ -117,6 +121,14 @@ export class ServerConnections {
     });
     clearInterval(this.#sweeper);
     server.off('request', this.#onRequest);
+  }
+
+  /** Forgets the sockets that were passed to a child process, which never emit 'close'. */
+  get #hasSockets(): boolean {
+    for (const socket of this.#sockets)
+      if (socket.pending) this.#sockets.delete(socket);
+      else return true;
+    return false;
   }
 
   #sweep(options: DrainOptions, elapsedMs: number, closeIdle: (() => void) | undefined): void {
@@ -133,7 +145,11 @@ export class ServerConnections {
     const isAwaited = ({ traffic }: Stream): boolean => traffic.isUnanswered && traffic.silentMs < SILENCE_MS;
     if (elapsedMs >= SILENCE_MS || (idle.length === 0 && !streams.some(isAwaited))) options.onCalm();
     // Running requests may still write to the streams.
-    if (responses.length + http2Requests > 0) return;
+    if (responses.length + http2Requests > 0) {
+      if (elapsedMs >= options.webSocketMs) options.onOverdue();
+      return;
+    }
+    if (streams.length > 0) options.onOnlyStreams();
     const cut = endStreams(streams, options, elapsedMs);
     if (cut.length > 0) options.onCut(cut);
   }
@@ -142,7 +158,7 @@ export class ServerConnections {
     const census: Census = { traffic: new Set(), idle: [], opaque: [], responses: [], streams: [], http2Requests: 0 };
     for (const socket of this.#sockets) {
       const [protocol, response] = [protocolOf(socket), responseOf(socket)];
-      if (this.#ended.has(socket)) continue;
+      if (socket.pending || this.#ended.has(socket)) continue;
       const traffic = this.#trafficOf(socket);
       census.traffic.add(traffic);
       if (protocol === 'other' && socket.bytesRead > 0) {

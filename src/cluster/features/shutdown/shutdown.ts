@@ -11,7 +11,6 @@ import { TIMER_MS_MAX } from '../../../util/clock.ts';
 import { delay, within } from '../../../util/deadline.ts';
 import { encodeFarewell } from '../../leaf/request.ts';
 import type { MemberCalls } from '../calls/member-calls.ts';
-import type { Requests } from '../calls/requests.ts';
 import type { ClusterMaps } from '../maps/maps.ts';
 import type { SendQueue } from '../topics/send-queue.ts';
 import { Entry } from './closables.ts';
@@ -25,7 +24,6 @@ const PARTING_MS = 500;
 /** The parts of a node that take part in its end. */
 export interface EndingNode extends LayerCaller, WorkingNode {
   readonly calls: MemberCalls;
-  readonly requests: Requests;
   readonly sendQueue: SendQueue;
   instances(): readonly Registration[];
   maps(): ClusterMaps | undefined;
@@ -58,23 +56,29 @@ export async function shutDown(node: EndingNode, plan: ShutdownPlan): Promise<vo
   // 3. without a listed server. A function may hide one, whose requests need their messages.
   if (lastServer < 0 && entries.length > 0) {
     work = new ClusterWork(node, workMs());
-    await work.awaitRunning();
+    await work.catchUp();
     await shards.drain()?.catch(onError);
   }
 
+  let finished: Promise<void> | undefined;
+  const finishWork = (): Promise<void> => {
+    work ??= new ClusterWork(node, workMs());
+    finished ??= work.endBeforeClosing(lastServer < entries.length - 1 || entries.some((one) => one.isFramework));
+    return finished;
+  };
   const unclosed: Entry[] = [];
   for (const [i, entry] of entries.entries()) {
     // 2. Finish requests.
-    if (entry.isServer) await closer.drain(entry);
+    if (entry.isServer) await closer.drain(entry, finishWork);
     unclosed.push(entry);
     // 3. Finish the cluster's work.
-    if (i === lastServer) {
-      work = new ClusterWork(node, workMs());
-      if (i < entries.length - 1 || unclosed.some((one) => one.mayEndResources)) node.requests.refuse();
-      await work.end().catch(onError);
-    }
+    if (i === lastServer) await finishWork().catch(onError);
     // 4. Close. Of servers that follow each other, the first may own a pool that the last needs.
-    if (!(entry.isServer && entries[i + 1]?.isServer)) for (const one of unclosed.splice(0)) await closer.close(one);
+    if (entry.isServer && entries[i + 1]?.isServer) continue;
+    for (const one of unclosed.splice(0)) {
+      const closed = closer.close(one);
+      await (work?.during(closed) ?? closed);
+    }
   }
 
   await node

@@ -5,7 +5,7 @@ import { within } from '../../../util/deadline.ts';
 import { invalidArgument } from '../../../util/error-helpers.ts';
 import { errorMessage } from '../../../util/error-message.ts';
 import { systemClock } from '../../bridge/system-clock.ts';
-import { failureWarner, isOfHearsay } from './late-calls.ts';
+import { failureWarner, isRefusal } from './late-calls.ts';
 
 const SIGNALS = ['SIGINT', 'SIGTERM'] as const;
 /** The exit code with which a shell reports a process that SIGINT has killed. */
@@ -117,7 +117,7 @@ class ProcessExit {
     process.on('uncaughtException', (error) => {
       if (process.listenerCount('uncaughtException') > 1) return;
       warn('the program', error);
-      if (!isOfHearsay(error)) process.exitCode = 1;
+      if (!isRefusal(error)) process.exitCode = 1;
     });
     for (const shutdown of this.#shutdowns.values()) void this.#run(shutdown);
   }

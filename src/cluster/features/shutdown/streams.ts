@@ -15,26 +15,28 @@ const GOING_AWAY = 1001;
 const EVENT_STREAM = /^text\/event-stream/i;
 const NAMES_MAX = 5;
 
-/** How long streams may stay open, ms. */
+/** All in ms. */
 export interface StreamLimits {
+  /** How long WebSockets and event streams may stay open. */
   readonly webSocketMs: number;
   readonly eventStreamMs: number;
+  /** The silence that ends an event stream. */
+  readonly eventSilenceMs: number;
 }
 
 export interface Stream {
   readonly name: string;
-  readonly limit: keyof StreamLimits;
-  readonly traffic: Pick<Traffic, 'silentMs' | 'isUnanswered'>;
-  /** True when it is the answer to a request, however long its pauses are. */
-  readonly isAnswer?: boolean;
+  readonly traffic: Pick<Traffic, 'silentMs' | 'isUnanswered' | 'askedAgoMs'>;
+  deadlines(limits: StreamLimits): readonly [silenceMs: number, openMs: number];
   end(): void;
 }
 
 /** Ends the streams that are silent or have reached their limit. Returns the names of the latter. */
 export function endStreams(streams: readonly Stream[], limits: StreamLimits, elapsedMs: number): string[] {
-  return streams.flatMap(({ name, limit, traffic, isAnswer, end }) => {
-    const isSilent = !isAnswer && traffic.silentMs >= (traffic.isUnanswered ? limits[limit] : SILENCE_MS);
-    if (!isSilent && elapsedMs < limits[limit]) return [];
+  return streams.flatMap(({ name, traffic, deadlines, end }) => {
+    const [silenceMs, openMs] = deadlines(limits);
+    const isSilent = traffic.silentMs >= silenceMs;
+    if (!isSilent && elapsedMs < openMs) return [];
     end();
     return isSilent ? [] : name;
   });
@@ -51,7 +53,12 @@ export function webSocketStream(
     else socket?.on('error', () => {}).end();
     setTimeout(() => socket?.destroy(), HANDSHAKE_MS).unref();
   };
-  return { name: 'WebSocket', limit: 'webSocketMs', traffic, end };
+  // What the server sends long after the client's last message is a feed, and no answer.
+  const deadlines: Stream['deadlines'] = ({ webSocketMs }) => [
+    traffic.isUnanswered ? webSocketMs : SILENCE_MS,
+    traffic.askedAgoMs < webSocketMs ? webSocketMs : Math.min(webSocketMs, SILENCE_MS),
+  ];
+  return { name: 'WebSocket', traffic, deadlines, end };
 }
 
 /** Undefined for an ordinary response, which the client needs whole. */
@@ -59,7 +66,12 @@ export function responseStream(traffic: Stream['traffic'], response: ServerRespo
   const { req: request } = response;
   if (response.writableEnded) return undefined;
   if (isSocketIoPoll(request))
-    return { name: nameOf(request), limit: 'webSocketMs', traffic, end: () => response.destroy() };
+    return {
+      name: nameOf(request),
+      traffic,
+      deadlines: ({ webSocketMs }) => [SILENCE_MS, webSocketMs],
+      end: () => response.destroy(),
+    };
   if (!response.headersSent) return undefined;
   const type = response.getHeader('content-type') ?? /^content-type: *(.*)/im.exec(sentHeadOf(response))?.[1];
   return EVENT_STREAM.test(String(type)) ? eventStream(traffic, request, response) : undefined;
@@ -79,7 +91,12 @@ type RequestLine = Pick<IncomingMessage, 'method' | 'url'>;
 function eventStream(traffic: Stream['traffic'], request: RequestLine, body: NodeJS.WritableStream): Stream {
   // It is complete after any event. The program's next write must not crash it.
   const end = (): void => void body.on('error', () => {}).end();
-  return { name: nameOf(request), limit: 'eventStreamMs', traffic, isAnswer: request.method !== 'GET', end };
+  // That of a POST is an answer, however long its pauses are.
+  const deadlines: Stream['deadlines'] = ({ eventSilenceMs, eventStreamMs }) => [
+    request.method === 'GET' ? eventSilenceMs : Number.POSITIVE_INFINITY,
+    eventStreamMs,
+  ];
+  return { name: nameOf(request), traffic, deadlines, end };
 }
 
 function isSocketIoPoll({ method, url = '' }: RequestLine): boolean {

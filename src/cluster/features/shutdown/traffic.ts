@@ -8,6 +8,8 @@ interface Input {
   atMs: number;
   bytesWritten: number;
   isMessage: boolean;
+  /** The time of the last message, or else of the handshake. */
+  askedMs: number;
 }
 
 const inputs = new WeakMap<Socket, Input>();
@@ -23,7 +25,8 @@ function onNewListener(this: Socket, event: string | symbol): void {
 
 export function watchInput(socket: Socket): void {
   if (inputs.has(socket)) return;
-  const input = { atMs: performance.now(), bytesWritten: socket.bytesWritten, isMessage: false };
+  const atMs = performance.now();
+  const input = { atMs, askedMs: atMs, bytesWritten: socket.bytesWritten, isMessage: false };
   inputs.set(socket, input);
   socket.prependListener('data', ({ length }) => {
     // `bytesWritten` walks the whole backlog.
@@ -32,6 +35,7 @@ export function watchInput(socket: Socket): void {
     input.atMs = performance.now();
     input.bytesWritten = bytesWritten;
     input.isMessage = length > HEARTBEAT_BYTES;
+    if (input.isMessage) input.askedMs = input.atMs;
   });
 }
 
@@ -51,6 +55,12 @@ export class Traffic {
   /** Whether the last traffic is a message of the client, which may await an answer. */
   get isUnanswered(): boolean {
     return this.#lastInput?.isMessage === true;
+  }
+
+  /** 0 for a socket that was not watched. */
+  get askedAgoMs(): number {
+    const input = inputs.get(this.#socket);
+    return input ? performance.now() - input.askedMs : 0;
   }
 
   sweep(ms: number): void {

@@ -9,7 +9,7 @@ export interface WebSocketServer extends EventEmitter {
   readonly clients: ReadonlySet<WebSocketLike>;
 }
 
-const NEVER_SILENT = { silentMs: 0, isUnanswered: false };
+const NEVER_SILENT = { silentMs: 0, isUnanswered: false, askedAgoMs: 0 };
 
 export function isWebSocketServer(closable: object): closable is WebSocketServer {
   return 'handleUpgrade' in closable && 'clients' in closable && closable.clients instanceof Set;
@@ -34,6 +34,7 @@ export class WebSocketClients {
     const beganMs = performance.now();
     const sweeper = setInterval(() => {
       for (const traffic of this.#traffic.values()) traffic.sweep(SWEEP_MS);
+      options.onOnlyStreams();
       const cut = endStreams(this.#streams(), options, performance.now() - beganMs);
       if (cut.length > 0) options.onCut(cut);
     }, SWEEP_MS).unref();

@@ -4,6 +4,11 @@ import { RunningCalls } from '../shutdown/running-calls.ts';
 /** The promises of this many of the latest calls are remembered, besides those that watch() has taken. */
 const KEPT = 1024;
 
+interface Listening {
+  readonly topic: string;
+  isAsync?: boolean;
+}
+
 export type OnFailure = (what: string, error: unknown) => void;
 
 /**
@@ -25,18 +30,14 @@ export class ListenerCalls {
   }
 
   /** Calls `run` for each item, although some throw. The first error is thrown afterwards, the others on their own. */
-  each<T extends { readonly topic: string }, A>(
-    items: readonly T[],
-    run: (item: T, argument: A) => unknown,
-    argument: A,
-  ): void {
+  each<T extends Listening, A>(items: readonly T[], run: (item: T, argument: A) => unknown, argument: A): void {
     let errors: unknown[] | undefined;
     for (let i = 0; i < items.length; i++) {
       const item = items[i] as T;
       try {
         this.#isExempt = false;
         const result = run(item, argument);
-        if (result instanceof Promise && result !== SENT) this.#keep(result, item.topic);
+        if (result instanceof Promise && result !== SENT) this.#keep(result, item);
       } catch (error) {
         if (this.#onFailure) this.#onError(error, item.topic);
         else errors = [...(errors ?? []), error];
@@ -73,7 +74,9 @@ export class ListenerCalls {
     });
   }
 
-  #keep(call: Promise<unknown>, topic: string): void {
+  #keep(call: Promise<unknown>, item: Listening): void {
+    const { topic } = item;
+    item.isAsync = true;
     this.hasBeenAsync = true;
     if (this.#onFailure) this.watch(call, topic);
     else this.#latest[this.#count++ % KEPT] = [new WeakRef(call), topic];

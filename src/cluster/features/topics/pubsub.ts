@@ -88,8 +88,6 @@ export class PubSub implements TopicsPort {
   #readMs = Number.NEGATIVE_INFINITY;
   /** A member that leaves ends its subscriptions first, so that their listeners can still publish. */
   #stage: 'open' | 'unsubscribed' | 'stopped' = 'open';
-  /** True while unsubscribe() waits for the listeners to take what has arrived. */
-  hasBacklog = false;
   /** Set when publishing closes. Resolves with the members that may lack messages. */
   closed: Promise<readonly string[]> | undefined;
 
@@ -255,7 +253,7 @@ export class PubSub implements TopicsPort {
     return extended && this.#parts.bridge.hasProgram?.(name) !== false;
   }
 
-  /** Ends the subscriptions at their publishers. Resolves when the listeners have been called with what has arrived. */
+  /** Ends the subscriptions at their publishers. */
   async unsubscribe(): Promise<void> {
     if (this.#stage !== 'open') return;
     this.#stage = 'unsubscribed';
@@ -264,10 +262,12 @@ export class PubSub implements TopicsPort {
       await within(this.clock, UNSUBSCRIBE_MS, ended);
       this.subscriber.stop();
     } else await within(this.clock, UNSUBSCRIBE_SHORT_MS, ended);
+  }
+
+  /** Resolves when the listeners have been called with what has arrived, and with what this member has published. */
+  delivered(): Promise<unknown> {
     this.#publisher?.commit();
-    this.hasBacklog = true;
-    await this.#parts.delivered();
-    this.hasBacklog = false;
+    return this.#parts.delivered();
   }
 
   /** Refuses further messages, and sends those that wait. */

@@ -74,7 +74,9 @@ export interface FlushOptions {
 
 export interface Subscription {
   readonly topic: string;
-  readonly listener: TopicListener;
+  listener: TopicListener;
+  /** True for an `async` listener, and once another has returned a promise. */
+  isAsync: boolean;
   readonly onGap: SubscriptionOptions['onGap'];
   readonly sinceMs: number;
   /** The sync that has told the publishers of its topic (see Subscriber). */
@@ -129,6 +131,7 @@ export class Subscriptions {
     const subscription = {
       topic,
       listener: call,
+      isAsync,
       onGap: options.onGap,
       sinceMs: this.#port.now(),
       syncId,
