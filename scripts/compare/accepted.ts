@@ -41,4 +41,10 @@ export const ACCEPTED: readonly Accepted[] = [
     atMost: 2,
     reason: 'The jobs that fail after the pool has ended are a warning, and no unhandled rejection.',
   },
+  {
+    observation: 'warning: HEARSAY_SHUTDOWN',
+    cases: /^everything heavy .*leave/,
+    atMost: 1,
+    reason: 'A listener of a late send() that is cut off is named (shutdown-3).',
+  },
 ];
