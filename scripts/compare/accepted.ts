@@ -47,4 +47,10 @@ export const ACCEPTED: readonly Accepted[] = [
     atMost: 1,
     reason: 'A listener of a late send() that is cut off is named (shutdown-3).',
   },
+  {
+    observation: 'warning: HEARSAY_SHARD_LOST',
+    cases: /^everything heavy cut3:b leave:b/,
+    atMost: 2,
+    reason: 'Both sides of the cut have answered calls. Two members report five such shards, where one reported four.',
+  },
 ];
