@@ -6,6 +6,7 @@ import { readQuery } from '../../modules/agent/dns/query.js';
 import { DnsResponder } from '../../modules/agent/dns/responder.js';
 import { Counts, Finding, REASONS } from './targets.mjs';
 
+const OPT_BYTES = 11;
 const DOMAINS = ['hearsay', 'consul'];
 const QUESTIONS = [
   ['web.service.hearsay', 'A'],
@@ -92,7 +93,9 @@ export class DnsTarget {
     const strange = packet.authorities.find(({ name }) => !DOMAINS.includes(name.toLowerCase()));
     if (strange) throw new Finding(`the answer speaks for the domain ${strange.name}`, input);
     const result = answer[3] & 0xf;
-    if (result === RCODE.formatError && answer.length > HEADER_BYTES) throw new Finding('a long complaint', input);
+    // It may have an OPT record (RFC 6891), but must not amplify.
+    if (result === RCODE.formatError && answer.length > Math.min(input.length, HEADER_BYTES + OPT_BYTES))
+      throw new Finding('a long complaint', input);
     return result === RCODE.ok ? 0 : REASONS.indexOf(RESULT_NAMES[result]);
   }
 }
