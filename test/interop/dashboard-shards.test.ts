@@ -63,7 +63,8 @@ test('the dashboard and `hearsay shards` show who has what, what is moving and w
   expect(stdout).toMatch(/\ncarts: 256 shards, settled\n {2}<b>web-3 +serving +\d+ open\n/);
 
   expect((await hearsay('drain', 'web-1', '--shards')).stdout).toMatch(/\d+ shards moving/);
-  await page.getByRole('row', { name: /web-1 draining .* to web-2/ }).waitFor();
+  // The row of the singleton may say the same for a moment.
+  await page.getByRole('row', { name: /web-1 draining \d{2,} .*to web-2/ }).waitFor();
   mkdirSync(PICTURES, { recursive: true });
   await page.screenshot({ path: `${PICTURES}/shards.png` });
   finishLose();
