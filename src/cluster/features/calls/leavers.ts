@@ -1,6 +1,6 @@
 import type { Clock } from '../../../util/clock.ts';
 import { within } from '../../../util/deadline.ts';
-import type { Member } from '../../members/member.ts';
+import { isLiving, type Member } from '../../members/member.ts';
 
 /** How long a member waits until the others have heard that it is leaving, ms. */
 const NOTICE_MS = 250;
@@ -39,7 +39,7 @@ export class Leavers {
 
   add(name: string): void {
     const member = this.#port.member(name);
-    if (member?.status === 'alive' || member?.status === 'suspect') this.#leaving.set(name, member.startedAt);
+    if (member && isLiving(member)) this.#leaving.set(name, member.startedAt);
   }
 
   onGone(name: string): void {

@@ -39,9 +39,9 @@ export class ClusterWork {
   /** Listeners may call the shards that no other host has taken, so those end last. */
   async end(): Promise<void> {
     const { shards, pubSub, leavers, running } = this.#node;
-    // Shards that move still get their messages. Beside busy listeners, that would only add to the calls that must finish.
-    if (pubSub.subscriptions.isUsed) await Promise.resolve().then(() => running.isIdle && shards.handOver());
     if (pubSub.subscriptions.isUsed) {
+      // Shards that move still get their messages. Beside busy listeners, that would only add to the calls to finish.
+      await Promise.resolve().then(() => running.isIdle && shards.handOver());
       if (leavers.isUsed) await this.#wait(leavers.announce());
       await this.#wait(pubSub.unsubscribe());
       await this.#deliver();
