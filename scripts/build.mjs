@@ -25,9 +25,9 @@ const { name } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
 const inputs = [
   'src',
   'package.json',
-  ...['code-cache', 'deferred-imports', 'internal-members', 'lazy-builtins', 'record-code-cache', 'worker-cached'].map(
-    (name) => `scripts/${name}.ts`,
-  ),
+  ...['cached-commonjs', 'cached-modules', 'code-cache', 'library-cached', 'record-code-cache', 'worker-cached']
+    .concat('deferred-imports', 'internal-members', 'lazy-builtins')
+    .map((name) => `scripts/${name}.ts`),
   'tsconfig.json',
   ...['build', 'build-dashboard', 'constants', 'worker'].map((name) => `scripts/${name}.mjs`),
 ];
@@ -42,7 +42,7 @@ const tsc = spawnSync(process.execPath, [join(root, 'node_modules/typescript/bin
 if (tsc.status !== 0) process.exit(tsc.status ?? 1);
 
 const { lazyBuiltins } = await exportsOf(join(root, 'scripts/lazy-builtins.ts'));
-const { deferredModule, withStaticImports } = await exportsOf(join(root, 'scripts/deferred-imports.ts'));
+const { deferredModule, traced, withStaticImports } = await exportsOf(join(root, 'scripts/deferred-imports.ts'));
 const { withoutInternalMembers } = await exportsOf(join(root, 'scripts/internal-members.ts'));
 const esm = { format: 'esm' };
 const cjs = {
@@ -106,7 +106,7 @@ const socketIo = { plugins: [sharedClasses], external: ['socket.io-adapter'] };
 const bundles = [
   {
     ...esm,
-    entryPoints: { 'esm/index': 'src/index.ts' },
+    entryPoints: { 'esm/library': 'src/index.ts' },
     splitting: true,
     chunkNames: 'esm/part-[hash]',
     plugins: [lazyBuiltins, deferredModule],
@@ -183,6 +183,7 @@ writeFileSync(
     ),
   ),
 );
+await writeEntry(built[0].metafile.outputs['dist/esm/library.js'].exports.join(', '));
 await recordCodeCache();
 renameImports();
 writeTypes([
@@ -206,6 +207,15 @@ writeFileSync(stamp, '');
 utimesSync(stamp, began, began); // A source that was saved during the build must count as newer than the result.
 console.log(`dist: built in ${((Date.now() - began.getTime()) / 1000).toFixed(1)} s`);
 
+/** The ES entry leaves the choice to package.json: Node gets the library with its code cache, a bundler the modules. */
+async function writeEntry(names) {
+  const contents = `import library from './scripts/library-cached.ts'; export const { ${names} } = library;`;
+  const files = { stdin: { contents, resolveDir: root }, outdir: undefined, outfile: 'dist/esm/library-cached.js' };
+  const footer = { js: traced('library.js') };
+  await build({ ...common, ...esm, ...files, footer, plugins: [lazyBuiltins], logLevel: 'warning' });
+  writeFileSync(join(dist, 'esm/index.js'), `export { ${names} } from '#library';\n`);
+}
+
 /** The package works without the cache, so a build without a loopback interface only warns. */
 async function recordCodeCache() {
   const outfile = join(root, 'out/record-code-cache.cjs');
@@ -213,7 +223,7 @@ async function recordCodeCache() {
   await build({ ...common, outdir: undefined, outfile, entryPoints, format: 'cjs', logLevel: 'warning' });
   const env = Object.fromEntries(Object.entries(process.env).filter(([key]) => !/^(HEARSAY_|NODE_)/.test(key)));
   const options = { env, encoding: 'utf8', timeout: 120_000, killSignal: 'SIGKILL' };
-  const { status, stderr } = spawnSync(process.execPath, [outfile, join(dist, 'cjs')], options);
+  const { status, stderr } = spawnSync(process.execPath, [outfile, dist], options);
   if (status !== 0) console.warn(`dist: no code cache was recorded, so members start more slowly\n${stderr}`);
 }
 

@@ -5,6 +5,14 @@ import { join } from 'node:path';
 import type { Plugin } from 'esbuild';
 
 /**
+ * A statement that imports nothing, but that file tracers follow. Next.js and others deploy only the files that they
+ * find, and may choose another `#library` than Node does, so each one names the other.
+ */
+export function traced(file: string): string {
+  return `() => import('./${file}');\n`;
+}
+
+/**
  * For a bundle in one file. esbuild would wrap each deferred module in a function, which turns its constants
  * into variables (scripts/constants.mjs).
  */
@@ -31,15 +39,16 @@ export const deferredModule: Plugin = {
       for (const file of outputFiles) {
         const first = loaders.length;
         const text = file.text.replace(/\bimport\("(\.[^"]+)"\)/g, (_, path: string) => {
-          loaders.push(`export const load${loaders.length} = () => import('${path}');\n`);
+          loaders.push(`const load${loaders.length} = () => import('${path}');\n`);
           return `deferred.load${loaders.length - 1}()`;
         });
         if (loaders.length > first) file.contents = Buffer.from(`import * as deferred from "#deferred";\n${text}`);
       }
       const folder = join(plugin.initialOptions.outdir as string, 'esm');
       mkdirSync(folder, { recursive: true });
-      writeFileSync(join(folder, 'deferred.js'), loaders.join(''));
-      writeFileSync(join(folder, 'deferred-static.js'), withStaticImports(loaders.join('')));
+      const text = `${loaders.join('')}export { ${loaders.map((_, index) => `load${index}`).join(', ')} };\n`;
+      writeFileSync(join(folder, 'deferred.js'), traced('library-cached.js') + text);
+      writeFileSync(join(folder, 'deferred-static.js'), withStaticImports(text));
     });
   },
 };

@@ -12,7 +12,12 @@ const folder = suiteFolder();
 const file = join(folder, 'worker.cjs');
 const cache = `${file}.cache`;
 const source = (word) => `(async () => console.log((await import('node:path')).basename(__filename), '${word}'))();`;
-buildSync({ entryPoints: ['scripts/code-cache.ts'], outfile: join(folder, 'tool.cjs'), format: 'cjs' });
+buildSync({
+  entryPoints: ['scripts/cached-commonjs.ts'],
+  outfile: join(folder, 'tool.cjs'),
+  bundle: true,
+  platform: 'node',
+});
 
 function call(name, ...flags) {
   const script = `const result = require('./tool.cjs').${name}(process.argv[1]); console.log(String(result.call ? result() : result))`;

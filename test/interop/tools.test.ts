@@ -82,6 +82,17 @@ describe('an application that a bundler put into one file', () => {
     120_000,
   );
 
+  test('runs when esbuild has its own conditions, and so ignores "module"', async () => {
+    const flags = ['--bundle', '--platform=node', '--format=esm', '--conditions=source'];
+    const folder = await bundle('conditions', (from, to) => [
+      bin('esbuild'),
+      from,
+      ...flags,
+      `--outfile=${to}/app.mjs`,
+    ]);
+    expect(await output([process.execPath, join(folder, 'app.mjs')], { THREAD: 'inline' })).toMatch(SUCCESS);
+  }, 120_000);
+
   test.each<[name: string, bundler: (from: string, to: string) => Command]>([
     ['webpack', (from, to) => [process.execPath, '-e', WEBPACK, from, to]],
     ['ncc', (from, to) => [bin('ncc'), 'build', from, '-o', to]],
@@ -95,6 +106,37 @@ describe('an application that a bundler put into one file', () => {
     120_000,
   );
 });
+
+/** Copies the files that an application uses, as Next.js does for `output: 'standalone'`. */
+const TRACE = `
+  const [tracer, entry, to] = process.argv.slice(1);
+  const base = path.dirname(entry);
+  require(tracer).nodeFileTrace([entry], { base }).then(({ fileList }) => {
+    for (const file of fileList) fs.cpSync(path.join(base, file), path.join(to, file));
+  });`;
+
+test.each(['@vercel/nft', 'nft-of-next-14'])(
+  'an application runs from the files that %s finds',
+  async (tracer) => {
+    const folder = await bundle(tracer, (from, to) => [process.execPath, '-e', TRACE, tracer, from, to]);
+    for (const THREAD of ['worker', 'inline'])
+      expect(await output([process.execPath, join(folder, 'app.mjs')], { THREAD })).toMatch(SUCCESS);
+  },
+  120_000,
+);
+
+test('in a test of Jest, hearsay throws the class Error of that test', async () => {
+  const project = makeProject('jest');
+  symlinkSync(root, join(project, 'node_modules', 'hearsay'), 'junction');
+  writeFileSync(
+    join(project, 'errors.test.js'),
+    `import { parseAddress } from 'hearsay';
+    test('errors', () => expect(() => parseAddress('nonsense')).toThrow(Error));`,
+  );
+  const config = JSON.stringify({ rootDir: project, transform: {} });
+  const jest: Command = [process.execPath, '--experimental-vm-modules', bin('jest'), '--config', config];
+  expect(await output(jest)).toMatch(/Tests: +1 passed/);
+}, 120_000);
 
 describe('another runtime', () => {
   test.each([
