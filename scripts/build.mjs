@@ -212,7 +212,12 @@ async function writeEntry(names) {
   const contents = `import library from './scripts/library-cached.ts'; export const { ${names} } = library;`;
   const files = { stdin: { contents, resolveDir: root }, outdir: undefined, outfile: 'dist/esm/library-cached.js' };
   const footer = { js: traced('library.js') };
-  await build({ ...common, ...esm, ...files, footer, plugins: [lazyBuiltins], logLevel: 'warning' });
+  // An import keeps the original functions of node:fs when a test replaces them.
+  const importedFs = {
+    name: 'imported fs',
+    setup: (plugin) => plugin.onResolve({ filter: /^node:fs$/ }, () => ({ external: true })),
+  };
+  await build({ ...common, ...esm, ...files, footer, plugins: [importedFs, lazyBuiltins], logLevel: 'warning' });
   writeFileSync(join(dist, 'esm/index.js'), `export { ${names} } from '#library';\n`);
 }
 

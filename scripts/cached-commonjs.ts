@@ -1,8 +1,9 @@
 // Runs a CommonJS bundle with its code cache.
+import { isAscii } from 'node:buffer';
 import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { Script } from 'node:vm';
-import { readCodeCache, recordedName, textOf, writeCodeCache } from './code-cache.ts';
+import { readCodeCache, recordedName, writeCodeCache } from './code-cache.ts';
 
 const HEAD = Buffer.from('(function (exports, require, module, __filename, IMPORT) {');
 const TAIL = Buffer.from('\n})');
@@ -12,7 +13,7 @@ const IMPORT = 'await import(';
 function wrapped(source: Buffer): string {
   const bytes = Buffer.concat([HEAD, source, TAIL]);
   for (let at = bytes.indexOf(IMPORT); at >= 0; at = bytes.indexOf(IMPORT, at)) bytes.write('await IMPORT(', at);
-  return textOf(bytes);
+  return bytes.toString(isAscii(bytes) ? 'latin1' : 'utf8');
 }
 
 function run(file: string, script: Script): void {

@@ -5,10 +5,10 @@ import nodeModule from 'node:module';
 import { dirname, join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { Script } from 'node:vm';
-import { readCodeCache, recordedName, textOf, writeCodeCache } from './code-cache.ts';
+import { readCodeCache, recordedName, writeCodeCache } from './code-cache.ts';
 
 type Exports = Record<string, unknown>;
-type Compile = (file: string, source: Buffer, url: string) => Script;
+type Compile = (file: string, source: string, url: string) => Script;
 
 /** Finds a declaration, or else `import(` and `import.meta` outside of quotes. */
 const IMPORTS = /import(?:(?<=^import) (?:([^";]+) from )?("[^"]+");|(?=(?:\(|\.meta)[^"\n]*(?:"[^"\n]*"[^"\n]*)*$))/gm;
@@ -39,7 +39,8 @@ function loadWith(compile: Compile, entry: string): Exports {
     const url = pathToFileURL(file).href;
     const defer = (name: string): Promise<Exports> =>
       name.startsWith('./') ? Promise.resolve(name).then(load) : import(name);
-    const script = compile(file, readFileSync(file), url);
+    // Reading text bypasses the other functions of node:fs, which a test may have replaced.
+    const script = compile(file, readFileSync(file, 'utf8'), url);
     const exports: Exports = script.runInThisContext()(load, Object.assign(defer, { meta: { url } }));
     loaded.set(specifier, exports);
     return exports;
@@ -51,7 +52,7 @@ function loadWith(compile: Compile, entry: string): Exports {
 export function loadWithCodeCache(entry: string): Exports {
   return loadWith((file, source, filename) => {
     const cachedData = readCodeCache(file, source);
-    return new Script(asScript(textOf(source)), { filename, ...(cachedData && { cachedData }) });
+    return new Script(asScript(source), { filename, ...(cachedData && { cachedData }) });
   }, entry);
 }
 
@@ -59,7 +60,7 @@ export function loadWithCodeCache(entry: string): Exports {
 export function loadAndRecord(entry: string): { exports: Exports; write: () => void } {
   const recorded: Parameters<typeof writeCodeCache>[] = [];
   const exports = loadWith((file, source) => {
-    const script = new Script(asScript(textOf(source)), { filename: recordedName(file) });
+    const script = new Script(asScript(source), { filename: recordedName(file) });
     recorded.push([file, source, script]);
     return script;
   }, entry);

@@ -1,7 +1,6 @@
 // V8's bytecode for a bundle, in a file beside it. Parsing and compiling would take half of a member's start, and a
 // quarter of the engine's part in its first join.
-import { isAscii } from 'node:buffer';
-import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { sep } from 'node:path';
 import type { Script } from 'node:vm';
 import { crc32 } from 'node:zlib';
@@ -10,12 +9,8 @@ const CHECKSUM_BYTES = 4;
 const RUNTIME = JSON.stringify([process.versions, process.platform, process.arch, process.config]);
 
 /** V8 checks only its version, its flags and the source's length, and would crash on other differences. */
-function checksumOf(source: Buffer, bytecode: Buffer): number {
+function checksumOf(source: Buffer | string, bytecode: Buffer): number {
   return crc32(bytecode, crc32(source, crc32(RUNTIME)));
-}
-
-export function textOf(source: Buffer): string {
-  return source.toString(isAscii(source) ? 'latin1' : 'utf8');
 }
 
 /** Node 20 takes the file name for stack traces from the cache, so that name must hold wherever the package lies. */
@@ -24,7 +19,7 @@ export function recordedName(file: string): string {
 }
 
 /** Writes the cache for this build of Node, with the functions that have run until now. */
-export function writeCodeCache(file: string, source: Buffer, script: Script): void {
+export function writeCodeCache(file: string, source: Buffer | string, script: Script): void {
   const bytecode = script.createCachedData();
   const checksum = Buffer.alloc(CHECKSUM_BYTES);
   checksum.writeUInt32LE(checksumOf(source, bytecode));
@@ -32,9 +27,13 @@ export function writeCodeCache(file: string, source: Buffer, script: Script): vo
 }
 
 /** Returns the bytecode if it was recorded from this source, and by this build of Node. */
-export function readCodeCache(file: string, source: Buffer): Buffer | undefined {
-  if (!existsSync(`${file}.cache`)) return undefined;
-  const cache = readFileSync(`${file}.cache`);
-  const bytecode = cache.subarray(CHECKSUM_BYTES);
-  return bytecode.length > 0 && cache.readUInt32LE(0) === checksumOf(source, bytecode) ? bytecode : undefined;
+export function readCodeCache(file: string, source: Buffer | string): Buffer | undefined {
+  try {
+    const cache = readFileSync(`${file}.cache`);
+    const bytecode = cache.subarray(CHECKSUM_BYTES);
+    return cache.readUInt32LE(0) === checksumOf(source, bytecode) ? bytecode : undefined;
+  } catch {
+    // The cache is missing or cut short, and only saves time.
+    return undefined;
+  }
 }

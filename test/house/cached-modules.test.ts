@@ -74,3 +74,30 @@ it.runIf(process.features.require_module)('the entry runs a patched module, and 
   for (const file of caches) rmSync(file);
   expect(stack()).toBe(asModules.replace('HearsayError', 'PatchedError'));
 });
+
+function started(cwd, before, between = '') {
+  const program = `import fs from 'node:fs'; ${before}; const { Cluster } = await import('./dist/esm/index.js'); ${between};
+    const cluster = await Cluster.start({ bind: '127.0.0.1:0', backend: 'js' });
+    console.log(cluster.map('m').size); await cluster.stop();`;
+  return execFileSync(process.execPath, ['--input-type=module', '-e', program], { cwd, encoding: 'utf8' });
+}
+
+// From Node 22 on, its own loader uses the replaced functions.
+it.runIf(process.version.startsWith('v20.'))(
+  'a member starts in a test that replaces functions of node:fs',
+  LONG,
+  () => {
+    expect(started('.', 'fs.readFileSync = () => "{}"')).toBe('0\n');
+    expect(started('.', '', 'fs.openSync = () => 99')).toBe('0\n');
+  },
+);
+
+it('a member starts from a package whose modules were minified', LONG, () => {
+  const copy = join(folder, 'minified');
+  for (const part of ['package.json', 'dist/esm', 'dist/cjs']) cpSync(part, join(copy, part), { recursive: true });
+  for (const name of readdirSync('dist/esm').filter((one) => /^(index|library|deferred|part-).*js$/.test(one))) {
+    const file = join(copy, 'dist/esm', name);
+    writeFileSync(file, transformSync(readFileSync(file, 'utf8'), { minify: true }).code);
+  }
+  expect(started(copy, '')).toBe('0\n');
+});
