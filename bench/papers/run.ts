@@ -11,7 +11,7 @@
 
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
-import { fileURLToPath } from 'node:url';
+import { resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 import pc from 'picocolors';
 import { Piscina } from 'piscina';
@@ -30,7 +30,7 @@ const chosen = values.only === '' ? EXPERIMENTS : [experimentOf(values.only)];
 const command = `make papers${values.only === '' ? '' : ` PAPER=${values.only}`}`;
 const threads = availableParallelism();
 const pool = new Piscina({
-  filename: fileURLToPath(new URL('../../out/bench/papers-worker.mjs', import.meta.url)),
+  filename: resolve('out/bench/papers-worker.mjs'),
   minThreads: threads,
   maxThreads: threads,
 });
