@@ -200,9 +200,10 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
       self: () => this.name,
       member: (name) => this.member(name),
       notifyAll: () => this.#pubSub.notify(this.#pubSub.members(), Uint8Array.of(NOTICE.leaving)),
+      afterPublished: (run) => this.#slices.defer([], run, PUBLISH_LANE),
     });
     this.#requests.onRouting = (from, notice) => {
-      if (notice[0] === NOTICE.leaving) this.#leavers.add(from);
+      if (notice[0] === NOTICE.leaving) this.#leavers.onNotice(from);
       return this.#pubSub.onNotice(from, notice);
     };
     const call: Bridge['call'] = (name, ...args) => this.#call(name, ...args);
@@ -246,6 +247,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
       (event, lane) => {
         const { held } = this.#dispatch;
         if (!held.isEmpty && lane >= LANE.program) held.beforeMessage(senderOf(event), lane);
+        if (lane === LANE.program || lane === LINK_LANE) this.#leavers.applyNotices();
         if (event.type === 'published') this.#pubSub.deliverNext(event);
         else if (event.type === 'missed') this.#pubSub.deliverGap(event);
         else this.#dispatch.deliver(event);

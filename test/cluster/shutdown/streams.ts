@@ -84,7 +84,7 @@ export const STREAM_ROWS: Row[] = [
     expected: ['x', clean()],
   },
   ...[
-    ['GET', 1500],
+    ['GET', 5000],
     ['POST', 4000],
   ].map(([method, ms]) => ({
     name: `the event stream of a ${method} that ends after a pause of ${ms} ms is complete`,

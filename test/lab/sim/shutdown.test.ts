@@ -77,7 +77,7 @@ describe('work that runs when a shutdown begins', () => {
   const sleep = (sim, name, ms) => new Promise((resolve) => sim.node(name).link.clock.after(ms, resolve));
 
   // Guarantee shutdown-3
-  it('the entries after a late one share one deadline, after a delay in which the node is not ready', async () => {
+  it('no entry is awaited after two late ones, which follow a delay in which the node is not ready', async () => {
     const { sim, clusters, warnings } = await scene(1);
     const [steps, beganMs] = [[], sim.nowMs];
     const step = (ms) => () => steps.push(Math.round(sim.nowMs - beganMs)) && sleep(sim, 'n0', ms);
@@ -85,12 +85,13 @@ describe('work that runs when a shutdown begins', () => {
     const ended = clusters[0].shutdown({ delayMs: 500, close: [step(1e6), step(2000), step(1e6), step(0)] });
     expect(clusters[0].isReady).toBe(false);
     await expect(ended).rejects.toMatchObject({ code: 'ERR_TIMEOUT' });
-    expect([steps, warnings[0]]).toEqual([[500, 10_500, 12_500, 20_500], Array(3).fill('HEARSAY_SHUTDOWN')]);
+    expect([steps, warnings[0]]).toEqual([[500, 10_500, 12_500, 22_500], Array(3).fill('HEARSAY_SHUTDOWN')]);
   });
 
   it.each([
     [[1e6, 1e6, 1e6], 20_000],
     [[9000, 9000, 9000], 27_000],
+    [[1e6, 6000, 6000], 22_000],
   ])('entries that take %j ms end after %i ms', async (times, endMs) => {
     const { sim, clusters } = await scene(1);
     const beganMs = sim.nowMs;
@@ -132,6 +133,34 @@ describe('work that runs when a shutdown begins', () => {
     expect(results.ids.length).toBeLessThan(1810);
   });
 
+  const ENDS = [
+    ['leave()', (cluster) => cluster.leave()],
+    ['a shutdown', (cluster) => cluster.shutdown({ close: [createServer(), () => {}] })],
+  ];
+
+  it.each(ENDS)('in %s, the jobs that wait in a queue keep their owner', async (_, end) => {
+    const { sim, clusters } = await scene(2);
+    const done = new Set();
+    for (const cluster of clusters) {
+      let queue = Promise.resolve();
+      const run = async (key) => {
+        if (!cluster.owners(key)[0].isSelf) return;
+        await sleep(sim, cluster.name, 20);
+        done.add(key);
+      };
+      cluster.subscribe('jobs', async ({ data }) => {
+        queue = queue.then(() => run(textOf(data)));
+        await queue;
+      });
+      await cluster.subscribed();
+    }
+    for (let i = 0; i < 100; i++) void clusters[1].publish('jobs', `k${i}`);
+    await sim.runAsync(500);
+    await end(clusters[0]);
+    await sim.runAsync(2000);
+    expect(done.size).toBe(100);
+  });
+
   it.each([0, 1500])('with nothing to wait for, leave() is quick %i ms after a silent failure', async (ms) => {
     const { sim, clusters, warnings } = await scene(4);
     for (const cluster of clusters) cluster.subscribe('t', () => {});
@@ -169,6 +198,15 @@ describe('work that runs when a shutdown begins', () => {
     for (let i = 0; i < 100; i++) void host.publish('job', '');
     await end(host);
     expect(calls).toBe(100);
+  });
+
+  it('an entry that follows the server gets a reply through an `async` listener', async () => {
+    const { clusters, warnings } = await scene(2);
+    const [peer, leaver] = clusters;
+    peer.subscribe('ask', () => peer.publish('reply', ''));
+    const reply = new Promise((resolve) => leaver.subscribe('reply', async () => resolve()));
+    await leaver.shutdown({ close: [createServer(), () => leaver.publish('ask', '').then(() => reply)] });
+    expect(warnings.flat()).toEqual([]);
   });
 
   it('an entry that follows the server gets the reply that it awaits, and a quick one is followed by no call', async () => {

@@ -11,6 +11,8 @@ export interface LeaversPort {
   member(name: string): Member | undefined;
   /** Sends NOTICE.leaving, and resolves when all members have answered. */
   notifyAll(): Promise<unknown>;
+  /** Calls `run` when the listeners have got the published messages that wait now. */
+  afterPublished(run: () => void): void;
 }
 
 /**
@@ -21,6 +23,8 @@ export class Leavers {
   readonly #port: LeaversPort;
   /** The start time of each, by name. */
   readonly #leaving = new Map<string, Member['startedAt']>();
+  /** Their notices have overtaken published messages, for which they are still responsible. */
+  readonly #noticed: string[] = [];
   /** True once the program has called owners(). */
   isUsed = false;
   #announced: Promise<unknown> | undefined;
@@ -37,23 +41,34 @@ export class Leavers {
     return chosen.length > 0 ? chosen : choose(all);
   }
 
-  add(name: string): void {
-    const member = this.#port.member(name);
-    if (member && isLiving(member)) this.#leaving.set(name, member.startedAt);
+  onNotice(name: string): void {
+    if (this.#noticed.includes(name)) return;
+    this.#noticed.push(name);
+    this.#port.afterPublished(() => this.applyNotices());
+  }
+
+  /** Call this before the listeners get a message that has followed the notices. */
+  applyNotices(): void {
+    while (this.#noticed.length > 0) this.#add(this.#noticed.pop() as string);
   }
 
   onGone(name: string): void {
     this.#leaving.delete(name);
   }
 
-  /** Lets the others take over. This member stays responsible for whatever it receives until addSelf(). */
+  /** Lets the others take over. Until addSelf(), this member stays responsible for all that it has received. */
   announce(): Promise<unknown> {
     this.#announced ??= within(this.#port.clock, NOTICE_MS, this.#port.notifyAll());
     return this.#announced;
   }
 
   addSelf(): void {
-    if (this.#announced) this.add(this.#port.self());
+    if (this.#announced) this.#add(this.#port.self());
+  }
+
+  #add(name: string): void {
+    const member = this.#port.member(name);
+    if (member && isLiving(member)) this.#leaving.set(name, member.startedAt);
   }
 
   #isLeaving({ name, startedAt }: Member): boolean {

@@ -20,7 +20,7 @@ export interface CloserPort {
 
 /**
  * Drains and closes the entries of `close` within their time. They share `timeoutMs`, and the time between them does
- * not count. Without it, each has ENTRY_MS, and all that follow a late one share another ENTRY_MS.
+ * not count. Without it, each has ENTRY_MS, until two have been late.
  */
 export class Closer {
   readonly #port: CloserPort;
@@ -63,12 +63,12 @@ export class Closer {
   get #streamLimits(): StreamLimits {
     if (this.#timeoutMs === undefined) {
       const ms = Math.max(SILENCE_MS, this.#startMs + STREAM_SHARE * ENTRY_MS - this.#port.clock.now());
-      return { webSocketMs: ms, eventStreamMs: ms, eventSilenceMs: SILENCE_MS };
+      return { webSocketMs: ms, eventStreamMs: ms, silentEventStreamMs: ms };
     }
     // A WebSocket that never falls silent must end before the deadline, and also where there is none.
     const webSocketMs = STREAM_SHARE * (this.#timeoutMs > 0 ? (this.#sharedMs as number) : ENTRY_MS);
-    const eventSilenceMs = SILENCE_MS * Math.max(1, (this.#sharedMs as number) / ENTRY_MS);
-    return { webSocketMs, eventStreamMs: Number.POSITIVE_INFINITY, eventSilenceMs };
+    const silentEventStreamMs = STREAM_SHARE * (this.#sharedMs as number);
+    return { webSocketMs, eventStreamMs: Number.POSITIVE_INFINITY, silentEventStreamMs };
   }
 
   /** Resolves with true when it has given the work up. */
@@ -83,7 +83,7 @@ export class Closer {
       if (this.#sharedMs !== undefined) this.#sharedMs = Math.max(1, leftMs - (clock.now() - beganMs));
       return false;
     }
-    this.#sharedMs = this.#sharedMs === undefined ? ENTRY_MS : 0;
+    if (this.#timeoutMs !== undefined || this.#givenUp.size > 0) this.#sharedMs = 0;
     if (leftMs === 0 && this.#givenUp.has(entry)) return true;
     const limitMs = this.#timeoutMs ?? ENTRY_MS;
     const cut = entry.isServer ? `, with ${entry.cut()}` : '';

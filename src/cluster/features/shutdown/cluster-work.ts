@@ -45,9 +45,9 @@ export class ClusterWork {
       if (leavers.isUsed) await this.#wait(leavers.announce());
       await this.#wait(pubSub.unsubscribe());
       await this.#deliver();
-      leavers.addSelf();
     }
     await this.finishCalls();
+    leavers.addSelf();
     await shards.drain();
   }
 
@@ -62,8 +62,8 @@ export class ClusterWork {
       await this.#deliver();
       this.#held = new HeldListeners(subscriptions, clock);
     }
-    leavers.addSelf();
     await this.finishCalls();
+    leavers.addSelf();
     await this.during(shards.drain() ?? Promise.resolve());
   }
 

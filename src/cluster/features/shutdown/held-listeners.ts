@@ -16,7 +16,7 @@ interface Held {
 
 /**
  * Ends the present subscriptions before a shutdown closes what their listeners may use. But a later step can await a
- * reply. So the messages of synchronous listeners are kept, and delivered while such a step is slow.
+ * reply. So their messages are kept, and delivered while such a step is slow.
  */
 export class HeldListeners {
   readonly #subscriptions: Subscriptions;
@@ -44,7 +44,7 @@ export class HeldListeners {
   #holding(subscription: Subscription): TopicListener {
     const { topic, listener: original } = subscription;
     const listener: TopicListener = (message) => {
-      if (subscription.isAsync || subscription.isEnded) return undefined;
+      if (subscription.isEnded) return undefined;
       if (!this.#held) return original(message);
       this.#bytes += MESSAGE_BYTES + message.data.length;
       if (this.#bytes <= HELD_BYTES_MAX) this.#held.push({ topic, listener, message });

@@ -20,21 +20,21 @@ export interface StreamLimits {
   /** How long WebSockets and event streams may stay open. */
   readonly webSocketMs: number;
   readonly eventStreamMs: number;
-  /** The silence that ends an event stream. */
-  readonly eventSilenceMs: number;
+  /** From when on silence ends an event stream. Until then, it may be a pause before a result. */
+  readonly silentEventStreamMs: number;
 }
 
 export interface Stream {
   readonly name: string;
   readonly traffic: Pick<Traffic, 'silentMs' | 'isUnanswered' | 'askedAgoMs'>;
-  deadlines(limits: StreamLimits): readonly [silenceMs: number, openMs: number];
+  deadlines(limits: StreamLimits, elapsedMs: number): readonly [silenceMs: number, openMs: number];
   end(): void;
 }
 
 /** Ends the streams that are silent or have reached their limit. Returns the names of the latter. */
 export function endStreams(streams: readonly Stream[], limits: StreamLimits, elapsedMs: number): string[] {
   return streams.flatMap(({ name, traffic, deadlines, end }) => {
-    const [silenceMs, openMs] = deadlines(limits);
+    const [silenceMs, openMs] = deadlines(limits, elapsedMs);
     const isSilent = traffic.silentMs >= silenceMs;
     if (!isSilent && elapsedMs < openMs) return [];
     end();
@@ -92,8 +92,8 @@ function eventStream(traffic: Stream['traffic'], request: RequestLine, body: Nod
   // It is complete after any event. The program's next write must not crash it.
   const end = (): void => void body.on('error', () => {}).end();
   // That of a POST is an answer, however long its pauses are.
-  const deadlines: Stream['deadlines'] = ({ eventSilenceMs, eventStreamMs }) => [
-    request.method === 'GET' ? eventSilenceMs : Number.POSITIVE_INFINITY,
+  const deadlines: Stream['deadlines'] = ({ silentEventStreamMs, eventStreamMs }, elapsedMs) => [
+    request.method === 'GET' && elapsedMs >= silentEventStreamMs ? SILENCE_MS : Number.POSITIVE_INFINITY,
     eventStreamMs,
   ];
   return { name: nameOf(request), traffic, deadlines, end };

@@ -7,7 +7,6 @@ const KEPT = 1024;
 
 interface Listening {
   readonly topic: string;
-  isAsync?: boolean;
 }
 
 export type OnFailure = (what: string, error: unknown) => void;
@@ -38,7 +37,7 @@ export class ListenerCalls {
       try {
         this.#isExempt = false;
         const result = run(item, argument);
-        if (result instanceof Promise && result !== SENT) this.#keep(result, item);
+        if (result instanceof Promise && result !== SENT) this.#keep(result, item.topic);
       } catch (error) {
         if (this.#onFailure) this.#onError(error, item.topic);
         else errors = [...(errors ?? []), error];
@@ -75,9 +74,7 @@ export class ListenerCalls {
     });
   }
 
-  #keep(call: Promise<unknown>, item: Listening): void {
-    const { topic } = item;
-    item.isAsync = true;
+  #keep(call: Promise<unknown>, topic: string): void {
     this.hasBeenAsync = true;
     if (this.#onFailure) this.watch(call, topic);
     else this.#latest[this.#count++ % KEPT] = [new WeakRef(call), topic];

@@ -93,8 +93,6 @@ export interface FlushOptions {
 export interface Subscription {
   readonly topic: string;
   listener: TopicListener;
-  /** True for an `async` listener, and once another has returned a promise. */
-  isAsync: boolean;
   readonly onGap: SubscriptionOptions['onGap'];
   readonly sinceMs: number;
   /** The sync that has told the publishers of its topic (see Subscriber). */
@@ -164,24 +162,17 @@ export class Subscriptions {
     const call: TopicListener = isAsync
       ? (message) => this.calls.watch(Promise.resolve(receive(message)), topic)
       : receive;
-    const end = this.addValid(topic, isPrefix, call, onGap, isAsync);
+    const end = this.addValid(topic, isPrefix, call, onGap);
     if (!isPrefix && (topic.endsWith('*') || topic.endsWith('>'))) this.#warnOfWildcard(topic);
     return signal ? this.signals.follow(signal, end) : end;
   }
 
   /** Like add(), with valid arguments. */
-  addValid(
-    topic: string,
-    isPrefix: boolean,
-    listener: TopicListener,
-    onGap: Subscription['onGap'],
-    isAsync = false,
-  ): () => void {
+  addValid(topic: string, isPrefix: boolean, listener: TopicListener, onGap: Subscription['onGap']): () => void {
     const syncId = this.index.first(topic, isPrefix)?.syncId ?? 0;
     const subscription = {
       topic,
       listener,
-      isAsync,
       onGap,
       sinceMs: this.#port.now(),
       syncId,
