@@ -7,7 +7,7 @@ import { loadWithCodeCache } from './cached-modules.ts';
 /** A script would escape from the context of a test runner, with its fake timers and its own class Error. */
 const isSandboxed = runInThisContext('Object') !== Object;
 /** Node's own cache fits every build of Node, but serves only the modules that Node loads. */
-const hasCompileCache = nodeModule.getCompileCacheDir?.() !== undefined;
+const hasCompileCache = Reflect.get(nodeModule, 'getCompileCacheDir')?.() !== undefined;
 
 const require = nodeModule.createRequire(import.meta.url);
 
