@@ -1,4 +1,5 @@
-// `make alarms`: the lateness and the cost of alarms on PostgreSQL. --write puts the table into docs/performance.md.
+// `make alarms`: the lateness and the cost of alarms on PostgreSQL.
+// --write puts the table into docs/internals/figures.md.
 import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';
 import { createRequire } from 'node:module';
@@ -227,7 +228,7 @@ async function main(): Promise<void> {
       `Each actor is loaded for its alarm. The burst is the median of ${ROUNDS} rounds, and each failure the worst. ${methodLine('make alarms')}`,
     ];
     console.log(lines.join('\n'));
-    if (process.argv.includes('--write')) writeBetween('docs/performance.md', 'alarms', lines);
+    if (process.argv.includes('--write')) writeBetween('docs/internals/figures.md', 'alarms', lines);
   } finally {
     await cluster.stop();
     await pool.end();

@@ -1,5 +1,5 @@
 // `make isolation`: what one troubled receiver does to the others. Four processes of the packaged build, each in a
-// network namespace. Exits with 1 when a limit is missed. --write puts the table into docs/performance.md, and
+// network namespace. Exits with 1 when a limit is missed. --write puts the table into docs/internals/figures.md, and
 // --fault TEXT runs only the faults whose names contain it.
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -134,4 +134,4 @@ lines.push(
   `Ten messages of each kind per second, in the first ${LOAD.seconds} s of the fault. Behind ${BACKLOG.toLocaleString('en')} messages to a slow listener, a killed instance leaves the rotation after ${goneMs} ms. ${methodLine('make isolation')}`,
 );
 console.log(lines.join('\n'));
-if (values.write) writeBetween('docs/performance.md', 'isolation', lines);
+if (values.write) writeBetween('docs/internals/figures.md', 'isolation', lines);

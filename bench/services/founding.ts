@@ -1,6 +1,6 @@
 // The founding scenario in hearsay/sim: members in three zones, one instance each, all register at once.
 //
-//   make founding ARGS="--members 1000"      --write puts the result into docs/performance.md
+//   make founding ARGS="--members 1000"      --write puts the result into docs/internals/figures.md
 import { parseArgs } from 'node:util';
 import { Simulation } from 'hearsay/sim';
 import { originLine, writeBetween } from '../../scripts/markers.mjs';
@@ -56,4 +56,4 @@ const lines = [
   `The first row takes ${seconds} s of CPU time and ${gigabytes} GB to simulate. ${originLine(`make founding ARGS="--members ${count}"`)}`,
 ];
 console.log(lines.join('\n'));
-if (values.write) writeBetween('docs/performance.md', 'founding', lines);
+if (values.write) writeBetween('docs/internals/figures.md', 'founding', lines);
