@@ -137,13 +137,14 @@ describe('commands for operators', () => {
 
 describe('what nobody asked for is not loaded', () => {
   it('importing hearsay loads no byte of the agent', () => {
-    const files = new Set(['./index.js', './deferred.js']);
+    const entries = ['./index.js', './library.js', './library-cached.js', './deferred.js'];
+    const files = new Set(entries);
     for (const file of files) {
       const library = readText(`dist/esm/${file}`);
       expect(library).not.toContain('hearsay agent');
-      for (const name of importsOf(library)) if (!name.startsWith('node:') && name !== '#deferred') files.add(name);
+      for (const name of importsOf(library)) if (!/^(node:|#deferred$|#library$)/.test(name)) files.add(name);
     }
-    expect([...files].filter((name) => !name.startsWith('./part-'))).toEqual(['./index.js', './deferred.js']);
+    expect([...files].filter((name) => !name.startsWith('./part-'))).toEqual(entries);
   });
 
   it('a command loads neither the library nor the agent', async () => {

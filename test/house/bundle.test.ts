@@ -1,7 +1,6 @@
 // @module-tag long
 // The build rewrites constants (scripts/constants.mjs). Most other tests run the sources.
 import { spawnSync } from 'node:child_process';
-import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { expect, test } from 'vitest';
 import { Simulation } from '../../src/lab/sim/index.ts';
@@ -31,16 +30,18 @@ test("constants are constant in the engine's thread", () => {
 
 /** The classes that a program's own thread has loaded from the package after these statements. */
 function loadedClasses(statements: string): string[] {
-  const program = `import { Cluster } from 'hearsay'; ${statements}`;
-  const { status, stderr } = spawnSync(process.execPath, ['--input-type=module', '-e', program], {
+  const program = `import { Cluster } from 'hearsay'; ${statements}
+    const session = new (await import('node:inspector')).Session();
+    session.connect();
+    session.on('Debugger.scriptParsed', ({ params }) => console.log(params.url));
+    session.post('Debugger.enable');`;
+  const { status, stdout } = spawnSync(process.execPath, ['--input-type=module', '-e', program], {
     cwd: new URL('../..', import.meta.url),
-    env: { ...process.env, NODE_DEBUG: 'esm' },
     encoding: 'utf8',
-    maxBuffer: 1 << 28,
   });
   expect(status).toBe(0);
-  const files = new Set(stderr.match(/file:\S+\/dist\/esm\/[\w-]+\.js/g));
-  const code = [...files].map((file) => readFileSync(new URL(file), 'utf8')).join('');
+  const files = new Set(stdout.match(/dist\/esm\/[\w-]+\.js/g));
+  const code = [...files].map((file) => readText(file)).join('');
   return ['GossipEngine', 'LeafEngine', 'MapStore'].filter((name) => code.includes(`const ${name} = class`));
 }
 
