@@ -141,7 +141,8 @@ test("each of a leaf's messages has its own outcome, and none waits for the subs
   const { heard } = listen(core, 'fast');
   const confirm = (topic, text) => phone.publish(topic, text, { confirm: true });
   await confirm('slow', 'first');
-  paused.kill('SIGSTOP');
+  // On Deno, only the first paused.kill() has an effect.
+  process.kill(paused.pid, 'SIGSTOP');
   let error: unknown;
   const slow = confirm('slow', 'lost').catch((failure) => {
     error = failure;
@@ -177,11 +178,11 @@ test('a leaf that loses a paused core member learns which of its messages may be
   await phone.publish('t', 'confirmed');
   await phone.flush();
 
-  paused.kill('SIGSTOP');
+  process.kill(paused.pid, 'SIGSTOP');
   await expect(phone.publish('t', 'in doubt')).rejects.toMatchObject({ code: 'ERR_TIMEOUT' });
   await phone.publish('t', 'next');
   await expect(phone.flush()).rejects.toMatchObject({ code: 'ERR_TIMEOUT' });
-  paused.kill('SIGCONT');
+  process.kill(paused.pid, 'SIGCONT');
   await phone.publish('t', 'last');
   await expect.poll(() => heard, POLL).toContain('phone last');
   expect(heard.filter((text) => text !== 'phone in doubt')).toEqual(['phone confirmed', 'phone next', 'phone last']);
