@@ -13,6 +13,7 @@ import {
   type PostgresPool,
   postgresStore,
 } from 'hearsay/actors';
+import { pageOf } from '../scripts/figure-pages.ts';
 import { methodLine, writeBetween } from '../scripts/markers.mjs';
 import { type PostgresServer, startPostgres } from '../scripts/postgres.ts';
 import { startProxy } from '../scripts/postgres-proxy.ts';
@@ -228,7 +229,7 @@ async function main(): Promise<void> {
       `Each actor is loaded for its alarm. The burst is the median of ${ROUNDS} rounds, and each failure the worst. ${methodLine('make alarms')}`,
     ];
     console.log(lines.join('\n'));
-    if (process.argv.includes('--write')) writeBetween('docs/internals/figures.md', 'alarms', lines);
+    if (process.argv.includes('--write')) writeBetween(pageOf('alarms'), 'alarms', lines);
   } finally {
     await cluster.stop();
     await pool.end();

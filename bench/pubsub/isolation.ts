@@ -10,6 +10,7 @@ import type { Scope } from '../../scripts/chaos/member.ts';
 import { NamespaceTestbed } from '../../scripts/chaos/namespace-testbed.ts';
 import { makeProject } from '../../scripts/chaos/project.ts';
 import { form, within } from '../../scripts/chaos/scenario.ts';
+import { pageOf } from '../../scripts/figure-pages.ts';
 import { methodLine, writeBetween } from '../../scripts/markers.mjs';
 import { pack } from '../../scripts/pack.ts';
 import { ChaosRun } from '../../src/lab/sim/chaos/run.ts';
@@ -134,4 +135,4 @@ lines.push(
   `Ten messages of each kind per second, in the first ${LOAD.seconds} s of the fault. Behind ${BACKLOG.toLocaleString('en')} messages to a slow listener, a killed instance leaves the rotation after ${goneMs} ms. ${methodLine('make isolation')}`,
 );
 console.log(lines.join('\n'));
-if (values.write) writeBetween('docs/internals/figures.md', 'isolation', lines);
+if (values.write) writeBetween(pageOf('isolation'), 'isolation', lines);

@@ -3,6 +3,7 @@
 //   make founding ARGS="--members 1000"      --write puts the result into docs/internals/figures.md
 import { parseArgs } from 'node:util';
 import { Simulation } from 'hearsay/sim';
+import { pageOf } from '../../scripts/figure-pages.ts';
 import { originLine, writeBetween } from '../../scripts/markers.mjs';
 
 const ZONES = ['rome', 'oslo', 'lima'];
@@ -56,4 +57,4 @@ const lines = [
   `The first row takes ${seconds} s of CPU time and ${gigabytes} GB to simulate. ${originLine(`make founding ARGS="--members ${count}"`)}`,
 ];
 console.log(lines.join('\n'));
-if (values.write) writeBetween('docs/internals/figures.md', 'founding', lines);
+if (values.write) writeBetween(pageOf('founding'), 'founding', lines);
