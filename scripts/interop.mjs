@@ -12,7 +12,7 @@ process.chdir(root);
 const OUT = join(root, 'out', 'interop');
 /**
  * The commit that settled the wire, the last releases without links, actors, alarms and publish(), the first with
- * publish(), and the latest.
+ * publish(), the first that marks an alarm's crashes, and the latest.
  */
 const SETTLED = 'eecc2c65a3';
 const EARLIER = '2382bf0';
@@ -20,7 +20,8 @@ const PREVIOUS = '8f92703';
 const RELEASED = '628c7aa1';
 const UNROUTED = 'a49107c7';
 const ROUTED = '98bc2e88';
-const LATEST = 'd50a9075';
+const MARKING = 'd50a9075';
+const LATEST = '037b54c1';
 /** The exit code of scripts/release/build.ts when the history lacks the commit. */
 const EXIT_NO_COMMIT = 3;
 /** From conda-forge. docs/consul.md names these versions. */
@@ -56,6 +57,7 @@ const SUITES = {
       RELEASED: buildVersion(RELEASED),
       ROUTED: buildVersion(ROUTED),
       UNROUTED: buildVersion(UNROUTED),
+      MARKING: buildVersion(MARKING),
       LATEST: buildVersion(LATEST),
     }),
   },
@@ -120,6 +122,7 @@ const SUITES = {
       FIRST_ACTORS: buildVersion('d7fbcc63'),
       RELEASED: buildVersion(RELEASED),
       ROUTED: buildVersion(ROUTED),
+      MARKING: buildVersion(MARKING),
       LATEST: buildVersion(LATEST),
     }),
   },

@@ -9,7 +9,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
 export const ROOT = fileURLToPath(new URL('../..', import.meta.url));
-export const LAST_RELEASE = 'd50a9075';
+export const LAST_RELEASE = '037b54c1';
 const EXIT_NO_COMMIT = 3;
 
 function lockedPackages(root: string): string[] {

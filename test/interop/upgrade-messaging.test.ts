@@ -7,7 +7,7 @@ import { bench, importRelease } from './harness.ts';
 const { cleanup } = bench();
 const POLL = { timeout: 30_000 };
 
-it.each(['INTEROP_RELEASED', 'INTEROP_UNROUTED', 'INTEROP_ROUTED', 'INTEROP_LATEST'])(
+it.each(['INTEROP_RELEASED', 'INTEROP_UNROUTED', 'INTEROP_ROUTED', 'INTEROP_MARKING', 'INTEROP_LATEST'])(
   'bursts, calls, a shared quorum and a key rotation work beside %s',
   async (release) => {
     const released = await importRelease(release);

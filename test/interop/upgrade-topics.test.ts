@@ -78,7 +78,7 @@ it('release 98bc2e88 confirms a flush(), and gets no gap from a member that subs
 
 it('a leaf confirms through a core member of release d50a9075, whose leaves still flush through ours', async () => {
   const options = { bind: '127.0.0.1:0', profile: 'lan' } as const;
-  const released = await importRelease('INTEROP_LATEST');
+  const released = await importRelease('INTEROP_MARKING');
   await using old: Cluster = await released.Cluster.start({ ...options, name: 'old' });
   await using leaf = await Cluster.start({ role: 'leaf', name: 'leaf', seeds: [old.self.address] });
   await leaf.publish('other', 'x', { confirm: true });

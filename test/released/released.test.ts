@@ -35,7 +35,7 @@ beforeAll(async () => {
 
 it('all releases are recorded, and a name that does not exist is missed', () => {
   expect(RELEASES).toEqual(
-    expect.arrayContaining('83dd618 2382bf0 8f92703 d7fbcc63 628c7aa1 a49107c7 98bc2e88 d50a9075'.split(' ')),
+    expect.arrayContaining('83dd618 2382bf0 8f92703 d7fbcc63 628c7aa1 a49107c7 98bc2e88 d50a9075 037b54c1'.split(' ')),
   );
   const stats = 'hearsay Cluster # stats ()';
   expect(
