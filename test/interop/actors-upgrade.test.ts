@@ -162,24 +162,44 @@ describe('on one database', { timeout: 300_000 }, () => {
   }
 
   // Guarantees actor-10, release-2
-  test('handlers that a crash of 0.6.0 has cut short see attempt 2, and so do ours after a rollback', async () => {
-    const latest = await actorsOf('INTEROP_LATEST');
-    for (const [first, second] of [
-      [latest, next],
-      [next, latest],
-    ]) {
-      const pool = await newPool();
-      expect(await runUntilKilled(first, pool, { keys: 100, isNew: true, alarm: HANG })).toEqual([1]);
-      expect(await runUntilKilled(second, pool, { keys: 100, alarm: HANG })).toEqual([2]);
-    }
+  test.each(['INTEROP_MARKING', 'INTEROP_LATEST'])(
+    'handlers that a crash of %s has cut short see attempt 2, and so do ours after a rollback',
+    async (variable) => {
+      const latest = await actorsOf(variable);
+      for (const [first, second] of [
+        [latest, next],
+        [next, latest],
+      ]) {
+        const pool = await newPool();
+        expect(await runUntilKilled(first, pool, { keys: 100, isNew: true, alarm: HANG })).toEqual([1]);
+        expect(await runUntilKilled(second, pool, { keys: 100, alarm: HANG })).toEqual([2]);
+      }
+    },
+  );
+
+  // Guarantee release-2
+  test('the retries that 0.5.0 has stored with jitter all run, with their next attempt', async () => {
+    const pool = await newPool();
+    // A crash of 0.5.0 leaves each alarm with one failure. The jitter of about 30 looks like a count of crashes.
+    await runUntilKilled(await actorsOf('INTEROP_ROUTED'), pool, { keys: 1000, isNew: true, alarm: HANG });
+    expect(await runUntilKilled(next, pool, { keys: 1000, alarm() {} })).toEqual([2]);
   });
 
   // Guarantee release-2
-  test('the retries that 0.5.0 has stored with jitter run again soon after a crash', async () => {
-    const pool = await newPool();
-    // A crash of 0.5.0 leaves each alarm with one failure. The jitter of about 30 looks like a mark of 0.6.0.
-    await runUntilKilled(await actorsOf('INTEROP_ROUTED'), pool, { keys: 1000, isNew: true, alarm: HANG });
-    expect(await runUntilKilled(next, pool, { keys: 1000, alarm: HANG })).toEqual([2]);
-    expect(Math.max(...(await runUntilKilled(next, pool, { keys: 1000, alarm() {} })))).toBeLessThanOrEqual(3);
-  });
+  test.each(['upgrade', 'rollback'])(
+    'alarms with two crashes all run after the %s, beside the rows of 0.7.0',
+    async (way) => {
+      const releases = [await actorsOf('INTEROP_LATEST'), next];
+      const [first, second] = way === 'upgrade' ? releases : releases.toReversed();
+      const pool = await newPool();
+      const rows = async () =>
+        (await pool.query(`SELECT * FROM hearsay_actor_states_v1 WHERE name LIKE 'hearsay.crashes:%' ORDER BY key`))
+          .rows;
+      for (const isNew of [true, false]) await runUntilKilled(first, pool, { keys: 20, isNew, alarm: HANG });
+      const before = await rows();
+      expect(before).toHaveLength(way === 'upgrade' ? 20 : 0);
+      expect(await runUntilKilled(second, pool, { keys: 20, alarm() {} })).toEqual([2]);
+      if (way === 'upgrade') expect(await rows()).toEqual(before);
+    },
+  );
 });

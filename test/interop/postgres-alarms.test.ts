@@ -2,7 +2,6 @@
 import { Cluster } from 'hearsay';
 import { actors, postgresStore } from 'hearsay/actors';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { crashesOf, withCrashes } from '../../src/extensions/actors/store.ts';
 import { patient } from '../extensions/actors/store-contract.ts';
 import { HANG, runUntilKilled } from './killed-host.ts';
 import { usePostgres } from './postgres-server.ts';
@@ -69,28 +68,35 @@ test.each([
   },
 );
 
-test('the store keeps a crash count with its alarm, and needs no row for a first attempt', async () => {
-  const pool = database.poolOf(await database.create('counts'));
-  const store = patient(postgresStore(pool));
-  const token = await store.acquire('a', 0, 1);
-  const write = (alarm) => store.commitActors('a', 0, token, new Map([['k', { version: 1, json: '[]', alarm }]]));
-  const count = async () => crashesOf((await store.loadActor('a', 'k')).alarm);
-  const rows = async () =>
-    (await pool.query(`SELECT FROM hearsay_actor_states_v1 WHERE name = 'hearsay.crashes:a'`)).rowCount;
-  const seen = [];
-  for (const [dueAt, crashes] of [1, 2, 0, 1, 9].entries()) {
-    await write(withCrashes({ at: 0, failures: 1, dueAt }, crashes));
-    seen.push(`${await count()} in ${await rows()}`);
-  }
-  expect(seen).toEqual(['1 in 0', '2 in 1', '0 in 1', '1 in 0', '9 in 1']);
-  // As a host of an earlier release does.
-  await pool.query('UPDATE hearsay_actor_alarms_v1 SET due_at = 99');
-  expect(await count()).toBe(1);
-  // The next owner deletes the row.
-  const next = patient(postgresStore(pool));
-  await next.loadActor('a', 'k');
-  await next.commitActors('a', 0, token, new Map([['k', { version: 1, json: '[]' }]]));
-  expect(await rows()).toBe(0);
+test('a trigger on the table of states keeps the list of keys while their alarms fail', async () => {
+  const pool = database.poolOf(await database.create('triggered'));
+  await patient(postgresStore(pool)).loadActor('a', 'k');
+  await pool.query(`CREATE TABLE keys (key text PRIMARY KEY);
+    CREATE FUNCTION list_key() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
+      IF TG_OP = 'DELETE' THEN DELETE FROM keys WHERE key = OLD.key;
+      ELSE INSERT INTO keys VALUES (NEW.key) ON CONFLICT DO NOTHING; END IF;
+      RETURN NULL; END $$;
+    CREATE TRIGGER listed AFTER INSERT OR DELETE ON hearsay_actor_states_v1 FOR EACH ROW EXECUTE FUNCTION list_key()`);
+  const cluster = await Cluster.start({ bind: '127.0.0.1:0', logger: QUIET });
+  onTestFinished(() => cluster.stop());
+  const set = actors(cluster, 'a', {
+    store: postgresStore(pool),
+    count: 8,
+    timeoutMs: LONG_MS,
+    init: () => ({}),
+    methods: {
+      set() {
+        this.setAlarm(this.now());
+      },
+    },
+    alarm(_, { attempt }) {
+      if (attempt === 1) throw new Error('once');
+    },
+  });
+  await Promise.all(KEYS.map((key) => set.get(key, { timeoutMs: LONG_MS }).set()));
+  const count = async (table) => (await pool.query(`SELECT FROM ${table}`)).rowCount;
+  await vi.waitUntil(async () => (await count('hearsay_actor_alarms_v1')) === 0, { timeout: LONG_MS });
+  expect(await count('keys')).toBe(KEYS.length);
 });
 
 // Guarantees actor-10, release-2

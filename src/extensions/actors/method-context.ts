@@ -1,6 +1,6 @@
 import { invalidArgument } from '../../core/util/error-helpers.ts';
 import { HearsayError } from '../../core/util/errors.ts';
-import { unmarked } from './alarms/due-marks.ts';
+import { withCrashes } from './alarms/due-marks.ts';
 import type { Definition } from './definition.ts';
 import type { Run } from './run.ts';
 import type { AlarmContext } from './types.ts';
@@ -47,7 +47,7 @@ export class MethodContext implements AlarmContext {
     const at = Math.max(Number.MIN_SAFE_INTEGER, Math.min(Number.MAX_SAFE_INTEGER, Math.ceil(time))) || 0;
     // An alarm in the past is due now, not earlier. It then queues behind the alarms that are already due, so an actor
     // that keeps setting past alarms starves no other.
-    this.#run.alarm = unmarked({ at, failures: 0, dueAt: Math.max(at, this.now()) });
+    this.#run.alarm = withCrashes({ at, failures: 0, dueAt: Math.max(at, this.now()) }, 0);
   }
 
   getAlarm(): number | undefined {

@@ -52,7 +52,7 @@ export interface StoredAlarm {
   readonly failures: number;
   /**
    * When the alarm runs next. This is later than `at` if a run has failed, or if `at` was already past when the alarm
-   * was set.
+   * was set. A store must keep it to the millisecond, because its last digits count the alarm's crashes.
    */
   readonly dueAt: number;
 }
@@ -101,21 +101,6 @@ export const HAS_QUEUE: unique symbol = Symbol.for('hearsay.actors.hasQueue');
 /** A store that knows whether queries wait for a connection of its pool. */
 export interface PooledStore extends ActorStore {
   [HAS_QUEUE]?(): boolean;
-}
-
-const CRASHES: unique symbol = Symbol.for('hearsay.actors.crashes');
-
-/**
- * The number of an alarm's attempts in a row that have ended without a stored result, as in a crash. It is undefined if
- * the store has not kept it.
- */
-export function crashesOf(alarm: StoredAlarm): number | undefined {
-  return (alarm as { readonly [CRASHES]?: number })[CRASHES];
-}
-
-/** The count is not enumerable, because a program's own store may turn each property of an alarm into a column. */
-export function withCrashes(alarm: StoredAlarm, crashes: number | undefined): StoredAlarm {
-  return crashes === undefined ? alarm : Object.defineProperty({ ...alarm }, CRASHES, { value: crashes });
 }
 
 const RECREATED: unique symbol = Symbol.for('hearsay.actors.recreated');

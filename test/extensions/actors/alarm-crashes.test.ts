@@ -63,9 +63,9 @@ async function expectOnlyPoisonGivenUp({ poisons = 1, crashesMax, attemptMax = 2
   expect(seen.crashes).toBeLessThanOrEqual(crashesMax);
 }
 
-// Guarantees actor-9, actor-10
+// Guarantees actor-9, actor-10. Its first two crashes are among the others, and count as one of its three attempts.
 test('100 alarms that are due with one that ends its process keep their attempts', () =>
-  expectOnlyPoisonGivenUp({ crashesMax: 3, ms: 20_000 }));
+  expectOnlyPoisonGivenUp({ crashesMax: 4, ms: 20_000 }));
 
 test.each([
   { workMs: 2000, crashesMax: 6 },
@@ -75,13 +75,13 @@ test.each([
 ])('only the alarms that end their process are given up: %j', LONG, expectOnlyPoisonGivenUp);
 
 test.each([
-  { workMs: 10, crashesMax: 3 },
+  { workMs: 10, crashesMax: 4 },
   { workMs: 2000, crashesMax: 6 },
   { workMs: 2000, fuseMs: 1000, downMs: 10_000, crashesMax: 9 },
   { workMs: 200, hosts: 3, crashesMax: 5 },
   { workMs: 200, poisons: 3, crashesMax: 12 },
 ])("with a program's own store, only the alarms that end their process are given up: %j", LONG, (options) =>
-  expectOnlyPoisonGivenUp({ ...options, storeOf: ownStore, attemptMax: 3 }),
+  expectOnlyPoisonGivenUp({ ...options, storeOf: ownStore }),
 );
 
 test('a handler that began alone is not blamed for a later one of other actors', LONG, async () => {
@@ -141,6 +141,23 @@ describe.each(STORES)('with %s', (_, storeOf) => {
     const killedMs = await killAfter(200);
     await sim.untilAsync(() => runs.length === 300, 600_000);
     expect(sim.nowMs - killedMs).toBeLessThan(10_000);
+  });
+
+  test('retries of handlers that have thrown twice are on time after a deploy', LONG, async () => {
+    const begunMs = [];
+    function alarm(_, { attempt }) {
+      if (attempt < 3) throw new Error('down');
+      begunMs.push(sim.nowMs);
+      return sleep(3500);
+    }
+    const { sim, host, sleep, setAll } = await startAlarms(1, { alarm, store: storeOf() });
+    await setAll(keysTo(20), 0);
+    const setMs = sim.nowMs;
+    await sim.runAsync(1500);
+    await host('h1').shards.ready();
+    await sim.cluster('h0').leave();
+    await sim.untilAsync(() => begunMs.length === 20, 60_000);
+    expect(begunMs.at(-1) - setMs).toBeLessThan(5500);
   });
 
   /** A host that finds this alarm in its store. `dueAt % 256` is `remainder`. */

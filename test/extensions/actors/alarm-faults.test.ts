@@ -267,3 +267,23 @@ test('without a store, a handler that the loss of its quorum cuts short runs aga
   await sim.untilAsync(() => attempts.length === 2, 120_000);
   expect(attempts).toEqual([1, 2]);
 });
+
+test.each([
+  [undefined, false],
+  [1000, true],
+])(
+  'behind 600 handlers that queue at a service, with alarmConcurrency %s an alarm is on time: %s',
+  LONG,
+  async (alarmConcurrency, isOnTime) => {
+    let [service, lateMs] = [Promise.resolve(), undefined];
+    function alarm(_, { at }) {
+      if (this.key === 'last') lateMs = this.now() - at;
+      else service = service.then(() => sleep(5));
+      return service;
+    }
+    const { sim, sleep, setAll } = await start(1, { alarm, alarmConcurrency });
+    await Promise.all([setAll(keysTo(600), 1000), setAll(['last'], 1200)]);
+    await sim.untilAsync(() => lateMs !== undefined, 60_000);
+    expect(lateMs < 100).toBe(isOnTime);
+  },
+);

@@ -4,10 +4,10 @@ import type { ShardClock } from '../../../index.ts';
 import type { Method } from '../definition.ts';
 import { apply, type Effect, type Invocation, NO_RESULT, versionRefusal } from '../invoke.ts';
 import type { Session } from '../states.ts';
-import { crashesOf, type StoredActor, type StoredAlarm, withCrashes } from '../store.ts';
+import type { StoredActor, StoredAlarm } from '../store.ts';
 import type { AlarmRun } from '../types.ts';
 import { ALARM } from '../wire.ts';
-import { unmarked } from './due-marks.ts';
+import { crashesOf, withCrashes } from './due-marks.ts';
 import type { ShardAlarms } from './shard-alarms.ts';
 import { type RunningAttempt, SUSPECT_CRASHES, type Suspects } from './suspects.ts';
 
@@ -43,10 +43,10 @@ export class AlarmAttempt {
     if (!hasAlarm(stored) || stored.alarm.dueAt > host.wallMs()) return { answer: NO_RESULT, state: stored };
     const { at, failures } = stored.alarm;
     const attempt = failures + 1;
-    const counted = failures === 0 ? 0 : crashesOf(stored.alarm);
+    const crashes = failures > 0 && host.definition.store ? crashesOf(stored.alarm) : 0;
     const postponed = (dueAt: number, count: number): Effect => ({
       answer: NO_RESULT,
-      state: moved(stored, count, dueAt, counted),
+      state: moved(stored, count, dueAt, crashes),
     });
     const refusal = versionRefusal(host.definition, stored);
     if (refusal) {
@@ -58,12 +58,10 @@ export class AlarmAttempt {
     // However this run ends, the next one must know that it is not the first.
     const begun = Math.max(1, failures);
     if (host.definition.store) {
-      // Where the store keeps no count, any failure may have been a crash.
-      const crashes = counted ?? Math.min(failures, SUSPECT_CRASHES);
       if (crashes >= SUSPECT_CRASHES && !this.#alarms?.hasTurn(key))
         return { answer: NO_RESULT, state: stored, suspectedOf: crashes };
       await this.#storeAsCrashed(session, stored, crashes);
-    } else session.write(key, moved(stored, begun, stored.alarm.dueAt, undefined), NEVER);
+    } else session.write(key, moved(stored, begun, stored.alarm.dueAt, 0), NEVER);
     if (this.#isInterrupted) return postponed(stored.alarm.dueAt, failures);
     const timeoutAt = host.wallMs() + host.definition.timeoutMs;
     this.#alarms?.onHandling(key);
@@ -120,13 +118,9 @@ export class AlarmAttempt {
     const { host, key } = this.#invocation;
     const { suspects } = host;
     const { failures } = stored.alarm;
-    // An alarm that is blamed for this crash is also blamed for those that led up to it.
-    const blamed = Math.max(failures, crashes) + 1;
-    // One that is not blamed gets only its first failure. Without a stored count, it needs enough to become a suspect.
-    const spared = Math.max(
-      failures,
-      crashesOf(stored.alarm) === undefined ? Math.min(crashes + 1, SUSPECT_CRASHES) : 1,
-    );
+    // Neither number depends on `crashes`, so a count that was misread cannot lengthen the backoff.
+    const blamed = failures + 1;
+    const spared = Math.max(failures, 1);
     const dueAt = this.#retryAt(blamed);
     const commit = async (count: number): Promise<void> => {
       session.write(key, moved(stored, count, dueAt, crashes + 1), NEVER);
@@ -172,6 +166,6 @@ function hasAlarm(stored: StoredActor | undefined): stored is AlarmedActor {
   return Boolean(stored?.alarm);
 }
 
-function moved(stored: AlarmedActor, failures: number, dueAt: number, crashes: number | undefined): StoredActor {
-  return { ...stored, alarm: withCrashes(unmarked({ at: stored.alarm.at, failures, dueAt }), crashes) };
+function moved(stored: AlarmedActor, failures: number, dueAt: number, crashes: number): StoredActor {
+  return { ...stored, alarm: withCrashes({ at: stored.alarm.at, failures, dueAt }, crashes) };
 }

@@ -1,28 +1,33 @@
-// Release 0.6.0 marks the alarm of a running handler in the milliseconds of its `dueAt`, and leaves `failures` at 0 unless
-// the handler runs alone. This file reads such a mark, and keeps other due times from looking like one.
+// An alarm's count of crashes in a row is a mark in the milliseconds of its `dueAt` (docs/internals/shards.md has the
+// format). `failures` would show it to the handlers of innocent alarms, and programs' own stores would drop a new field.
+//
+// The jitter of a retry that 0.5.0 has stored can look like a mark. That alarm merely waits for its turn as a suspect.
 import type { StoredActor, StoredAlarm } from '../store.ts';
 
-/** A mark is a `dueAt` that leaves a positive multiple of STEP_MS when divided by CYCLE_MS. */
+/** A count of n is a `dueAt` with the remainder n * STEP_MS when divided by CYCLE_MS. A prime step avoids round times. */
 const CYCLE_MS = 256;
 const STEP_MS = 31;
-/** A marked alarm was postponed by at least this. */
+const COUNT_MAX = Math.floor(CYCLE_MS / STEP_MS);
+/** Release 0.6.0 has postponed a marked alarm by at least this. */
 const PAUSE_MS = 1000;
 
-function looksMarked({ at, dueAt }: StoredAlarm): boolean {
-  return dueAt > at && dueAt % CYCLE_MS > 0 && (dueAt % CYCLE_MS) % STEP_MS === 0;
+/** The number of an alarm's attempts in a row that have ended without a stored result, as in a crash. */
+export function crashesOf({ at, dueAt }: StoredAlarm): number {
+  const count = (dueAt % CYCLE_MS) / STEP_MS;
+  return dueAt > at && Number.isInteger(count) ? count : 0;
 }
 
-/**
- * Turns the mark of a loaded actor's alarm into its first failure. The jitter of earlier releases can look like a mark, so
- * a mark never adds to other failures.
- */
+/** Moves `dueAt` to a time that stands for `crashes`: back by at most 1 ms for none, and otherwise forward. */
+export function withCrashes(alarm: StoredAlarm, crashes: number): StoredAlarm {
+  const { dueAt } = alarm;
+  if (crashes === 0) return crashesOf(alarm) === 0 ? alarm : { ...alarm, dueAt: dueAt - 1 };
+  const remainder = Math.min(crashes, COUNT_MAX) * STEP_MS;
+  return { ...alarm, dueAt: Math.ceil((dueAt - remainder) / CYCLE_MS) * CYCLE_MS + remainder };
+}
+
+/** Release 0.6.0 leaves `failures` at 0 in a crash unless the handler ran alone. Its mark is then the first failure. */
 export function withMarkAsFailure(actor: StoredActor | undefined): StoredActor | undefined {
   const alarm = actor?.alarm;
-  if (!alarm || alarm.failures > 0 || alarm.dueAt - alarm.at < PAUSE_MS || !looksMarked(alarm)) return actor;
+  if (!alarm || alarm.failures > 0 || alarm.dueAt - alarm.at < PAUSE_MS || crashesOf(alarm) === 0) return actor;
   return { version: actor.version, json: actor.json, alarm: { at: alarm.at, failures: 1, dueAt: alarm.dueAt } };
-}
-
-/** Moves `dueAt` back by 1 ms if it looks like a mark. */
-export function unmarked(alarm: StoredAlarm): StoredAlarm {
-  return looksMarked(alarm) ? { ...alarm, dueAt: alarm.dueAt - 1 } : alarm;
 }

@@ -42,8 +42,6 @@ export interface Change {
   readonly version: number | null;
   readonly state: string | null;
   readonly alarm: StoredAlarm | undefined;
-  /** The state of its row of crashes; null for none (see CrashCounts). */
-  readonly crashes: string | null;
   /** See deletesActor(). */
   readonly deletes: boolean;
 }
@@ -245,38 +243,20 @@ const WITH_ALARMS = {
       WHERE (alarms.at, alarms.failures, alarms.due_at) <> (excluded.at, excluded.failures, excluded.due_at))`,
 };
 
-/** The crash counts of a set's alarms are the states of the set with this prefix, in this version. */
-export const CRASHES = { prefix: 'hearsay.crashes:', version: 1 };
-
-const WITH_CRASHES = {
-  arrays: `${WITH_ALARMS.arrays}, $14::text[]`,
-  columns: `${WITH_ALARMS.columns}, crashes`,
-  steps: `${WITH_ALARMS.steps},
-    crashes_deleted AS (
-      DELETE FROM hearsay_actor_states_v1 AS counts USING changes
-      WHERE changes.crashes IS NULL AND (counts.name, counts.key_hash) = ('${CRASHES.prefix}' || changes.name, changes.key_hash)),
-    crashes_written AS (
-      INSERT INTO hearsay_actor_states_v1
-      SELECT '${CRASHES.prefix}' || name, key_hash, key, ${CRASHES.version}, crashes FROM changes WHERE crashes IS NOT NULL
-      ON CONFLICT (name, key_hash) DO UPDATE SET version = excluded.version, state = excluded.state)`,
-};
-
-/** `isTied` is for tables whose foreign key this host could not remove (see UNTIE_ALARMS). */
-const commitActors = (keepsCrashes: boolean, isTied: boolean): Statement<Commit> => ({
+export const COMMIT_ACTORS: Statement<Commit> = {
   ...COMMIT,
-  text: commitText({
-    ...(keepsCrashes ? WITH_CRASHES : WITH_ALARMS),
-    condition: isTied ? ` AND ${BY_INDEX}` : '',
-  }),
+  text: commitText(WITH_ALARMS),
   values(name, commits, execution) {
     const all = flatten(commits.map(({ changes }) => changes));
     const columns = (['at', 'failures', 'dueAt'] as const).map((field) =>
       literalOf(all.map(({ alarm }) => alarm?.[field] ?? null)),
     );
-    const counts = keepsCrashes ? [all.map(({ crashes }) => crashes)] : [];
-    return [...COMMIT.values(name, commits, execution), ...columns, ...counts];
+    return [...COMMIT.values(name, commits, execution), ...columns];
   },
-});
+};
 
-export const COMMIT_ACTORS = { untied: commitActors(false, false), tied: commitActors(false, true) };
-export const COMMIT_ACTORS_AND_CRASHES = { untied: commitActors(true, false), tied: commitActors(true, true) };
+/** For tables whose foreign key this host could not remove (see UNTIE_ALARMS). */
+export const COMMIT_TIED_ACTORS: Statement<Commit> = {
+  ...COMMIT_ACTORS,
+  text: commitText({ ...WITH_ALARMS, condition: ` AND ${BY_INDEX}` }),
+};

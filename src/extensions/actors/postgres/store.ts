@@ -10,7 +10,6 @@ import {
   unchanged,
 } from '../store.ts';
 import { Batcher, type Due, dueIn } from './batcher.ts';
-import { CrashCounts, crashState } from './crash-counts.ts';
 import { hasQueue, type PostgresPool } from './pool.ts';
 import * as sql from './statements.ts';
 import { Tables } from './tables.ts';
@@ -25,7 +24,6 @@ export function postgresStore(pool: PostgresPool): ActorStore {
   if (typeof pool?.query !== 'function') throw invalidArgument('pool: expected a Pool of the package `pg`');
   const batcher = Batcher.of(pool);
   const tables = new Tables(batcher);
-  const crashCounts = new CrashCounts(batcher);
   const counts = new Map<string, number>();
   const begin = async (timeoutMs = TIMEOUT_MS, needsAlarms = false): Promise<Due> => {
     const due = dueIn(timeoutMs);
@@ -45,12 +43,10 @@ export function postgresStore(pool: PostgresPool): ActorStore {
       const { version, state, at = null, failures, due_at: dueAt } = row;
       const stored = { version: Number(version), json: tables.isUtf8 ? String(state) : unescaped(String(state)) };
       if (at === null) return stored;
-      const alarm = { at: Number(at), failures: Number(failures), dueAt: Number(dueAt) };
-      return { ...stored, alarm: alarm.failures > 0 ? await crashCounts.load(name, key, alarm, due) : alarm };
+      return { ...stored, alarm: { at: Number(at), failures: Number(failures), dueAt: Number(dueAt) } };
     };
-  const commitOf = (changes: readonly sql.Change[], withAlarms: boolean, withCrashes: boolean): typeof sql.COMMIT => {
-    const { tied, untied } = withCrashes ? sql.COMMIT_ACTORS_AND_CRASHES : sql.COMMIT_ACTORS;
-    if (withAlarms) return tables.isTied ? tied : untied;
+  const commitOf = (changes: readonly sql.Change[], withAlarms: boolean): typeof sql.COMMIT => {
+    if (withAlarms) return tables.isTied ? sql.COMMIT_TIED_ACTORS : sql.COMMIT_ACTORS;
     return tables.canDeleteAlarms && changes.some(({ deletes }) => deletes) ? sql.COMMIT_DELETIONS : sql.COMMIT;
   };
   const committer =
@@ -64,12 +60,9 @@ export function postgresStore(pool: PostgresPool): ActorStore {
         version: actor?.version ?? null,
         state: actor ? textOf(actor.json) : null,
         alarm: actor?.alarm,
-        crashes: crashState(actor?.alarm),
         deletes: deletesActor(actors, key),
       }));
-      const withCrashes = withAlarms && crashCounts.areChangedBy(name, changes);
-      const row = await batcher.run(commitOf(changes, withAlarms, withCrashes), name, { shard, token, changes }, due);
-      if (row && withCrashes) crashCounts.onCommit(name, changes);
+      const row = await batcher.run(commitOf(changes, withAlarms), name, { shard, token, changes }, due);
       return row !== undefined;
     };
   const store: AlarmStore & PooledStore = {
