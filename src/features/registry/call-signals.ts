@@ -5,8 +5,8 @@ import type { Instance } from './types.ts';
 interface RunningCall {
   readonly controller: AbortController;
   readonly instance: Instance<unknown>;
-  /** Whether the caller has a usable instance to turn to. */
-  readonly hasAlternative: () => boolean;
+  /** Whether the call may be repeated, and there is a usable instance for that. */
+  readonly canFailOver: () => boolean;
   /** A member that has an instance at the address that the call goes to. The call is aborted when none is left. */
   member: string;
 }
@@ -22,7 +22,7 @@ type Members = Pick<Directory, 'memberAt' | 'memberHealth'>;
 /**
  * The abort signals of running calls. A call is aborted when the last member that offers its address has died:
  * workers of node:cluster share a port, and any of them may have accepted the connection. A call into a lost zone is
- * aborted only if there is a better instance, because the zone may still answer.
+ * aborted only if it can fail over, because the zone may still answer.
  */
 export class CallSignals {
   readonly #byMember = new Map<string, Set<RunningCall>>();
@@ -33,8 +33,8 @@ export class CallSignals {
   }
 
   /** Creates and tracks the AbortController for a call to `instance`. */
-  open(instance: Instance<unknown>, hasAlternative: () => boolean): CallWatch {
-    const call = { controller: new AbortController(), instance, hasAlternative, member: instance.member };
+  open(instance: Instance<unknown>, canFailOver: () => boolean): CallWatch {
+    const call = { controller: new AbortController(), instance, canFailOver, member: instance.member };
     this.#watch(call);
     return {
       controller: call.controller,
@@ -61,7 +61,7 @@ export class CallSignals {
   #watch(call: RunningCall): void {
     const member = this.#members.memberAt(call.instance);
     if (member === undefined) abort(call, 'is dead');
-    else if (this.#members.memberHealth(member) === 'lost' && call.hasAlternative())
+    else if (this.#members.memberHealth(member) === 'lost' && call.canFailOver())
       abort(call, 'is in an unreachable zone');
     else {
       call.member = member;

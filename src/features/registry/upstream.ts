@@ -194,12 +194,12 @@ export class Upstream<M = Meta> {
   }
 
   /** @internal Opens the abort signal for a call to one of this upstream's instances. */
-  watch(instance: Instance<unknown>): CallWatch {
-    return this.#signals.open(instance, this.#hasAlternative);
+  watch(instance: Instance<unknown>, mayRepeat: () => boolean = () => true): CallWatch {
+    return this.#signals.open(
+      instance,
+      () => mayRepeat() && this.candidates().some(({ isStale, health }) => !isStale && health !== 'stalled'),
+    );
   }
-
-  readonly #hasAlternative = (): boolean =>
-    this.candidates().some(({ isStale, health }) => !isStale && health !== 'stalled');
 
   #begin(instance: Instance<M>): Call<M> {
     const { id } = instance;

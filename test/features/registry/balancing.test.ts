@@ -2,6 +2,7 @@
 // of fetch() plays the instances, so that nothing depends on real time.
 // @module-tag long
 
+import { channel } from 'node:diagnostics_channel';
 import { createServer } from 'node:http';
 import { Agent, interceptors, request } from 'undici';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
@@ -178,7 +179,7 @@ describe('calls into a lost zone', () => {
     );
 
   // Guarantee registry-2
-  it('are aborted within 10 s: a GET is retried in another zone, and a POST is not', async () => {
+  it('a GET is retried in another zone within 10 s, and a POST runs until its member is dead', async () => {
     const { sim, lines, registry } = await zoned([0, 2, 2]);
     const ports = hangInRome();
     const ends: unknown[] = [];
@@ -187,15 +188,57 @@ describe('calls into a lost zone', () => {
         ({ status }) => ends.push(`${method} ${status}`),
         ({ code }) => ends.push(`${method} ${code}`),
       );
+    const count = (end: string) => ends.filter((one) => one === end).length;
     for (let i = 0; i < 12; i++) for (const method of ['GET', 'POST']) void call(method);
     await turn();
     const hanging = ports.filter((port) => port < 200).length;
     lines.cut.add('rome');
     await sim.runAsync(10_000);
-    const failed = ends.filter((end) => end === 'POST ERR_SERVICE_UNAVAILABLE').length;
-    expect([ends.length, ends.filter((end) => end === 'GET 200').length]).toEqual([24, 12]);
+    expect([count('GET 200'), count('POST ERR_SERVICE_UNAVAILABLE')]).toEqual([12, 0]);
+    lines.cut.delete('rome');
+    sim.crash('rome-0');
+    await sim.untilAsync(() => ends.length === 24, 60_000);
+    const failed = count('POST ERR_SERVICE_UNAVAILABLE');
     expect(failed).toBeGreaterThan(0);
     expect(ports.length).toBe(24 + hanging - failed);
+  });
+
+  it.each([
+    ['a POST', () => ({ method: 'POST' })],
+    ['a PUT with a stream', () => ({ method: 'PUT', body: new Blob(['x']).stream(), duplex: 'half' })],
+  ])('%s that is carried out during a cut of 8 s succeeds', async (_, init) => {
+    const { sim, lines, registry } = await zoned([0, 2, 2]);
+    const answers = [];
+    serve(
+      (_, { signal }) =>
+        new Promise((resolve, reject) => {
+          answers.push(resolve);
+          signal.addEventListener('abort', () => reject(signal.reason));
+        }),
+    );
+    const calls = Promise.allSettled(Array.from({ length: 10 }, () => registry.fetch(WEB, init())));
+    await vi.waitUntil(() => answers.length === 10, { timeout: 60_000 });
+    lines.cut.add('rome');
+    await sim.runAsync(8000);
+    expect(registry.instances('web').some(({ isStale }) => isStale)).toBe(true);
+    for (const answer of answers) answer(status(200));
+    expect((await calls).map(({ value }) => value?.status)).toEqual(Array(10).fill(200));
+  });
+
+  it('a POST that still waits for its connection is retried in another zone', async () => {
+    const { sim, lines, registry } = await zoned([0, 2, 2]);
+    const ports = serve((port, { signal }) => {
+      if (port > 200) return status(200);
+      const request = { origin: `http://${registry.instances('web').find((one) => one.port === port).host}:${port}` };
+      channel('undici:request:create').publish({ request: { ...request, abort: null, aborted: false } });
+      return new Promise((_, reject) => signal.addEventListener('abort', () => reject(signal.reason)));
+    });
+    const ends = [];
+    for (let i = 0; i < 12; i++) void registry.fetch(WEB, { method: 'POST' }).then(({ status }) => ends.push(status));
+    await turn();
+    lines.cut.add('rome');
+    await sim.runAsync(10_000);
+    expect([ends, ports.length > 12]).toEqual([Array(12).fill(200), true]);
   });
 
   it('go on while only stale instances exist, and are aborted when a usable one appears', async () => {

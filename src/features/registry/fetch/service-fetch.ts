@@ -193,7 +193,9 @@ export class ServiceFetch {
   async #send(request: ServiceRequest, origin: string, path: string, to: Responder | undefined): Promise<Exchange> {
     // Open a separate watch that aborts when the instance's member dies. The balancer's `call.signal` would not do: it
     // stops watching when the call ends, but a body that is read later may still stall.
-    const watch = to?.upstream.watch(to.instance);
+    let isWaiting = (): boolean => false;
+    const mayRepeat = (): boolean => !hasStreamBody(request) && (isIdempotent(request) || isWaiting());
+    const watch = to?.upstream.watch(to.instance, mayRepeat);
     const controller = watch?.controller ?? new AbortController();
     const unfollow = followSignal(request, controller);
     const release = (): void => {
@@ -206,9 +208,10 @@ export class ServiceFetch {
       to && this.#isPortDraining(to.instance) ? withoutKeepAlive(request) : request,
       controller.signal,
     );
-    const { result, isWaiting } = dispatched(origin, async () => globalFetch(origin + path, init));
+    const sent = dispatched(origin, async () => globalFetch(origin + path, init));
+    isWaiting = sent.isWaiting;
     try {
-      return { response: await result, release };
+      return { response: await sent.result, release };
     } catch (error) {
       release();
       // If the member was declared dead while the request was still connecting, the request counts as unsent and can be
