@@ -21,13 +21,15 @@ export class MapChanges {
   readonly #store: MapStore;
   readonly #emit: (change: MapChange) => void;
   readonly #waiting = new Fifo<() => void>();
+  #onFirstSkip: (() => void) | undefined;
   #isDelivering = false;
   /** Holds the changes of other members while the listeners are behind (see ListenerPace). */
   #postponed: MergedChanges | undefined;
   /** The callbacks that wait until #postponed has passed a serial. */
   readonly #followers = new Fifo<{ readonly serial: number; readonly run: () => void }>();
 
-  constructor(store: MapStore, emit: (change: MapChange) => void) {
+  constructor(store: MapStore, emit: (change: MapChange) => void, onFirstSkip: () => void) {
+    this.#onFirstSkip = onFirstSkip;
     this.#store = store;
     this.#emit = emit;
   }
@@ -113,6 +115,9 @@ export class MapChanges {
     if (postponed && !change.isLocal) {
       postponed.push(change);
       while (this.isFull && postponed.skipOne());
+      if (postponed.skipped === 0) return;
+      this.#onFirstSkip?.();
+      this.#onFirstSkip = undefined;
       return;
     }
     if (postponed) for (const earlier of postponed.takeLike(change)) this.#queue(earlier);

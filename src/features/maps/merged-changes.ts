@@ -35,7 +35,10 @@ export class MergedChanges {
     return this.#first?.serial ?? Number.POSITIVE_INFINITY;
   }
 
-  /** A busy key skips its last change but one. Its older ones keep their places, so it cannot push itself back. */
+  /**
+   * When more than CHANGES_PER_KEY changes of one key wait, the second newest is merged into the new one. The older ones
+   * keep their places in the queue. Otherwise a key that is written all the time would never reach the reader.
+   */
   push(change: MapChange): void {
     const id = idOf(change);
     const entry: Entry = { id, serial: ++this.serial, change, before: this.#last, after: undefined };

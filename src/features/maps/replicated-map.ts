@@ -103,6 +103,8 @@ interface MapNode {
   closed(): void;
   /** Called when the value that a conflict handler has returned could not be written. */
   mergeRefused(key: string, error: HearsayError): void;
+  /** Called once, when listeners that are behind first skip an overwritten value. */
+  changesSkipped(): void;
 }
 
 /** How large this node's replica of a map is. */
@@ -141,9 +143,10 @@ export class ReplicatedMap {
     this.#cache = new KeyCache(store);
     this.#replica = replica;
     this.#node = node;
-    this.changes = new MapChanges(store, (change) => {
+    const emit = (change: MapChange): void => {
       for (const handler of this.#changeHandlers.keys()) handler(change);
-    });
+    };
+    this.changes = new MapChanges(store, emit, node.changesSkipped);
   }
 
   /** A copy of the value; undefined when there is none. */

@@ -73,6 +73,8 @@ export interface MapProblems {
    * names the value and the reason.
    */
   readonly valueRefused?: (map: string, what: string) => void;
+  /** Called once for a map, when its listeners are behind and skip an overwritten value. */
+  readonly changesSkipped?: (map: string) => void;
   /** Called when this node leaves, and no other member has taken the shared values of a map. */
   readonly notHandedOver?: (map: string, values: number) => void;
   /** Called when a closed map is dropped, although the members that keep it may lack its last writes. */
@@ -328,6 +330,7 @@ export class Replicator {
       now,
       wake,
       closed: () => this.#onClosed(open),
+      changesSkipped: () => isBuiltIn || this.#options.changesSkipped?.(name),
       mergeRefused: (key, { message }) =>
         valueRefused?.(name, `the merged value of ${JSON.stringify(key)}: ${message}`),
     });

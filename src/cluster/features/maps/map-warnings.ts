@@ -35,6 +35,12 @@ export function mapWarnings(node: string, clock: Clock, warn: MapWarning): MapPr
         { map },
         `map ${JSON.stringify(map)} has dropped ${what}; give all members the same limits, and raise them or delete values`,
       ),
+    changesSkipped: (map) =>
+      warn(
+        'HEARSAY_SLOW_LISTENER',
+        { map },
+        `the listeners of map ${JSON.stringify(map)} are behind, and skip overwritten values; for every change, read a subscribe() loop that awaits its work`,
+      ),
     notHandedOver: (map, values) =>
       warn(
         'HEARSAY_MAP_LOST',

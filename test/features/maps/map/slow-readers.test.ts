@@ -63,6 +63,30 @@ describe('a listener that is too slow', () => {
     expect(seen.breaks).toEqual([]);
   });
 
+  it('causes one warning when it skips values, and none while it only lags', LONG, async () => {
+    const { sim, writer, reader, warnings, busy, repeat } = await pair();
+    reader.on('change', () => busy(25));
+    await repeat(150, 10, (i) => writer.set(`k${i}`, 'v'));
+    await sim.runAsync(5000);
+    expect(warnings).toEqual([]);
+    for (const _ of range(2)) await repeat(300, 10, (i) => writer.set('k', `${i}`)).then(() => sim.runAsync(5000));
+    expect(warnings).toEqual(['HEARSAY_SLOW_LISTENER']);
+  });
+
+  it('gets every value as a subscribe() loop that awaits its work', LONG, async () => {
+    const { sim, writer, reader, warnings, repeat } = await pair();
+    const values = [];
+    void (async () => {
+      for await (const { value } of reader.subscribe()) {
+        values.push(text(value));
+        await new Promise((resolve) => sim.node('reader').link.clock.after(25, resolve));
+      }
+    })();
+    await repeat(300, 10, (i) => writer.set('k', `${i}`));
+    await sim.runAsync(6000);
+    expect([values, warnings]).toEqual([range(300).map(String), []]);
+  });
+
   it('is not hidden by being spread over many maps', LONG, async () => {
     const { sim, busy, open, repeat } = await pair();
     const maps = range(20).map((i) => open(`m${i}`));
