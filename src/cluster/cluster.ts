@@ -63,7 +63,7 @@ import {
   type ZoneInfo,
   zonesOf,
 } from './features/operations/zones.ts';
-import { Entry } from './features/shutdown/closables.ts';
+import { Entry } from './features/shutdown/entry.ts';
 import { failureWarner, lateCall } from './features/shutdown/late-calls.ts';
 import { RunningCalls } from './features/shutdown/running-calls.ts';
 import { type EndingNode, leave, shutDown } from './features/shutdown/shutdown.ts';

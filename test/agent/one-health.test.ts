@@ -63,6 +63,14 @@ test(
   },
 );
 
+test('an only instance that is blocked is not passing, but stays in DNS and in the unfiltered list', LONG, async () => {
+  const sim = joined(3, { seed: 1, profile: 'fast' });
+  const { agent, inDns, passing } = await withWeb(sim, ['n1']);
+  setStalled(sim, 'n1', true);
+  await sim.runAsync(10_000);
+  expect([await passing(), inDns(), (await agent.json('health/service/web')).length]).toEqual([[], ['n1'], 1]);
+});
+
 test(
   'a member whose event loop stays blocked leaves DNS, and one with a warning or a short block does not',
   LONG,

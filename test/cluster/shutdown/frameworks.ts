@@ -1,9 +1,10 @@
 // Programs with frameworks from npm.
 import { once } from 'node:events';
+import { text } from 'node:stream/consumers';
 import { slowHead } from './connections.ts';
 import { clean, host, type Row } from './scene.ts';
 import { readStream } from './streams.ts';
-import { callOnlyHost, ONLY_HOST, QUERYING_LISTENER, underTraffic } from './work.ts';
+import { callOnlyHost, ONLY_HOST, QUERYING_LISTENER, withoutLateListeners } from './work.ts';
 
 /** Each serves `handle(request, response)`, and ends the pool in its own way. */
 const APPS = {
@@ -35,6 +36,15 @@ const SOCKET_IO = `
   const io = new (await load('socket.io')).Server(server);
   io.on('connection', (socket) => socket.on('ask', (ack) => (log('busy'), signalled.then(() => pool.query(1000)).then(ack))));`;
 
+/** `io` listens, and `other` is the server of a second member. */
+const TWO_SERVERS = `
+  const [{ Server }, { createAdapter }] = [await load('socket.io'), await import('hearsay/socket.io')];
+  const server = await listen(http.createServer());
+  const io = new Server(server, { adapter: createAdapter(cluster) });
+  const other = new Server({ adapter: createAdapter(await start('b')) });
+  other.on('hello', (ack) => ack(0));
+  while ((await io.serverSideEmitWithAck('hello')).length === 0) await sleep(10);`;
+
 async function socketIo(scene, transport) {
   const options = { transports: [transport], forceNew: true, reconnection: false };
   const client = scene.require('socket.io-client').io(`http://${host}:${scene.port}`, options);
@@ -55,7 +65,7 @@ export const FRAMEWORK_ROWS: Row[] = [
       program: `${OK} ${QUERYING_LISTENER} ${app}`,
       async observe(scene) {
         const { done } = await scene.busyClients();
-        return Promise.all([done, underTraffic(scene)]);
+        return Promise.all([done, withoutLateListeners(scene)]);
       },
       expected: [['ok'], ENDED],
     },
@@ -87,8 +97,35 @@ export const FRAMEWORK_ROWS: Row[] = [
     },
     expected: ['bye', ENDED],
   },
+  {
+    name: 'Fastify: with its server listed first, the request that follows a streamed response is answered',
+    program: `
+      const app = (await load('fastify')).default().addHook('onClose', async () => pool.end());
+      app.get('/stream', (_, reply) => void (reply.hijack().raw.write('x'), signalled.then(() => sleep(500)).then(() => reply.raw.end())));
+      await app.get('/', () => pool.query()).listen({ host: '${host}', port: 0 });
+      log('port', app.server.address().port);
+      cluster.shutdownOnSignals({ close: [app.server, app] });`,
+    async observe(scene) {
+      const socket = await scene.connect();
+      socket.write('GET /stream HTTP/1.1\r\nHost: a\r\n\r\n');
+      await once(socket, 'data');
+      // The first byte of the next request keeps the connection from being idle, however slow this process is.
+      socket.write('G');
+      const ending = scene.ending();
+      await once(socket, 'data');
+      socket.write('ET / HTTP/1.1\r\nHost: a\r\n\r\n');
+      return [/HTTP\/1.1 (\d+)/.exec(await text(socket))?.[1], await ending];
+    },
+    expected: ['200', ENDED],
+  },
   ...[
     ['is answered', '', ['row', ENDED]],
+    [
+      'is answered with Socket.IO listed first',
+      '',
+      ['row', ENDED],
+      "[new (await load('socket.io')).Server(app.server), app]",
+    ],
     [
       "is named without Node's list of handles",
       'delete process._getActiveHandles;',
@@ -97,7 +134,7 @@ export const FRAMEWORK_ROWS: Row[] = [
         clean('warning: close[0] cuts off the connections on its further addresses; give it one `host`', 'pool ended'),
       ],
     ],
-  ].map(([name, change, expected]) => ({
+  ].map(([name, change, expected, close = 'app']) => ({
     name: `Fastify: a request on the second address of localhost ${name}`,
     program: `${change}
       const dns = (await import('node:dns')).default;
@@ -108,7 +145,7 @@ export const FRAMEWORK_ROWS: Row[] = [
       const app = (await load('fastify')).default().addHook('onClose', async () => pool.end());
       await app.get('/', async () => (log('busy'), await signalled, pool.query(${change ? 60_000 : 1000}))).listen();
       log('port', app.server.address().port);
-      cluster.shutdownOnSignals({ close: app });`,
+      cluster.shutdownOnSignals({ close: ${close} });`,
     async observe(scene) {
       const answer = scene.body();
       await scene.until('busy');
@@ -131,6 +168,35 @@ export const FRAMEWORK_ROWS: Row[] = [
       cluster.shutdownOnSignals({ close: [server, () => once(process, '${signal}'), pool.end] });`,
     observe: (scene) => scene.ending(signal),
     expected: clean(...lines, 'pool ended'),
+  })),
+  {
+    name: 'Socket.IO: a running request finds the clients, and emits to them',
+    program: `${TWO_SERVERS}
+      server.on('request', async ({ url }, response) => {
+        if (url !== '/') return;
+        await (log('busy'), signalled.then(() => sleep(500)));
+        io.emit('news', (await io.fetchSockets()).length);
+        response.end('ok');
+      });
+      cluster.shutdownOnSignals({ close: io });`,
+    async observe(scene) {
+      const client = await socketIo(scene, 'websocket');
+      const news = Promise.race([once(client, 'news'), once(client, 'disconnect')]);
+      const answer = scene.body();
+      await scene.until('busy');
+      return Promise.all([answer, news, scene.ending()]);
+    },
+    expected: ['ok', [1], clean()],
+  },
+  ...['fetchSockets()', "serverSideEmitWithAck('count')"].map((request) => ({
+    name: `Socket.IO: a \`disconnect\` handler awaits ${request}, and then emits`,
+    program: `${TWO_SERVERS}
+      other.on('count', (ack) => ack(0));
+      const heard = once(other, 'offline');
+      io.on('connection', (socket) => socket.on('disconnect', () => io.${request}.then(() => io.serverSideEmit('offline'))));
+      cluster.shutdownOnSignals({ close: [io, () => heard.then(() => log('heard'))] });`,
+    observe: (scene) => socketIo(scene, 'websocket').then(() => scene.ending()),
+    expected: clean('heard'),
   })),
   ...['io', 'server', '[io, server]'].flatMap((close) => [
     {

@@ -9,9 +9,14 @@ const ENDLESS = `
   const server = await listen(http.createServer(({ url }, response) =>
     response.writeHead(200, { 'content-type': url === '/file' ? 'text/plain' : 'text/event-stream' }).write('x')));`;
 const WS = "const { WebSocketServer } = (await load('ws')).default;";
-/** Answers each message `ms` after the signal. */
-const answerAfter = (ms) =>
-  `sockets.on('connection', (socket) => socket.on('message', () => (log('busy'), signalled.then(() => sleep(${ms})).then(() => socket.send('answer')))));`;
+/** Sends itself the signal at the tenth message, and answers each `ms` later. */
+const answerAfter = (ms) => `
+  let asked = 0;
+  sockets.on('connection', (socket) => socket.on('message', async () => {
+    if (++asked === 10) process.kill(process.pid);
+    await signalled.then(() => sleep(${ms}));
+    socket.send('answer');
+  }));`;
 
 export const readStream =
   (options = {}) =>
@@ -28,9 +33,23 @@ async function readBoth(scene) {
 async function askTen(scene) {
   const clients = await Promise.all(Array.from({ length: 10 }, () => scene.webSocket()));
   for (const client of clients) client.send('question');
-  await scene.until('busy\n'.repeat(10));
-  const [ending, ...results] = await Promise.all([scene.ending(), ...clients.map(({ closed }) => closed)]);
-  return [[...new Set(results.map(String))], ending];
+  const [ending, ...results] = await Promise.all([scene.ending(null), ...clients.map(({ closed }) => closed)]);
+  const lines = ending.lines.map((line) => line.replace(/\d+ open connections?/, 'some'));
+  return [[...new Set(results.map(String))], { ...ending, lines: [...new Set(lines)] }];
+}
+
+/** `when()` says whether a save of 2.5 s that begins now fits into Docker's 10 s. The order of timers decides. */
+const WHEN = "let when = () => 'in time'; signalled.then(() => sleep(7000)).then(() => (when = () => 'too late'));";
+
+/** Each request waits for `answer()`. */
+const LONG_POLL = `
+  let answer;
+  const poll = (_, response) => ((answer = () => response.end('bye')), log('busy'));`;
+
+async function poll(scene) {
+  const answer = scene.body();
+  await scene.until('busy');
+  return Promise.all([answer, scene.ending()]);
 }
 
 const stayOpen = async (scene, ...how) => Promise.all([(await scene.webSocket(...how)).closed, scene.ending()]);
@@ -121,17 +140,23 @@ export const STREAM_ROWS: Row[] = [
     expected: ['xy', clean()],
   },
   ...[
-    ['close: server', 4000, ON_SIGNALS],
+    ['close: server', 4000, ON_SIGNALS, 'warning: close[0] cuts off some: WebSocket'],
+    ['timeoutMs', 6500, 'cluster.shutdownOnSignals({ close: server, timeoutMs: 30_000 });'],
+    [
+      'a wrapper with timeoutMs',
+      6500,
+      `cluster.shutdownOnSignals({ close: { server, close: () => sockets.clients.forEach((one) => one.terminate()) }, timeoutMs: 30_000 });`,
+    ],
     ['an unwatched server', 2000, OWN_HANDLER],
     ['close: [sockets, server]', 2000, 'cluster.shutdownOnSignals({ close: [sockets, server] });'],
-  ].map(([name, ms, end]) => ({
+  ].map(([name, ms, end, ...lines]) => ({
     name: `ten WebSockets get an answer that takes ${ms} ms, and then 1001: ${name}`,
     program: `${WS}
       const server = await listen(http.createServer());
       const sockets = new WebSocketServer({ server });
       ${answerAfter(ms)} ${end}`,
     observe: askTen,
-    expected: [['answer,1001'], clean()],
+    expected: [['answer,1001'], clean(...lines)],
   })),
   {
     name: 'an idle WebSocket over TLS gets 1001, and does not cost the deadline',
@@ -151,6 +176,56 @@ export const STREAM_ROWS: Row[] = [
     observe: stayOpen,
     expected: [['tick', 1001], clean('warning: close[0] cuts off 1 open connection: WebSocket', 'row', 'pool ended')],
   },
+  {
+    name: 'by default, a WebSocket that never falls silent leaves time for a save',
+    program: `${WS} ${WHEN}
+      const server = await listen(http.createServer());
+      new WebSocketServer({ server }).on('connection', (socket) => {
+        setInterval(() => socket.send('tick'), 50);
+        const { close } = socket;
+        socket.close = (code) => (log(when()), (socket.close = close), socket.close(code));
+      });
+      ${ON_SIGNALS}`,
+    observe: stayOpen,
+    expected: [['tick', 1001], clean('in time', 'warning: close[0] cuts off 1 open connection: WebSocket')],
+  },
+  {
+    name: "an event stream leaves a wrapper's close() time for a save",
+    program: `${WHEN}
+      const server = await listen(http.createServer((_, response) => ${EVENTS}));
+      cluster.shutdownOnSignals({ close: { server, close: () => log(when()) } });`,
+    observe: readStream(),
+    expected: ['x', clean('in time')],
+  },
+  ...[
+    ['uses the pool of a wrapper for 6 s', 6000, undefined],
+    ['lasts 9 s with `timeoutMs`', 9000, 30_000],
+  ].map(([name, ms, timeoutMs]) => ({
+    name: `the event stream of a POST ${name}`,
+    program: `
+      const server = await listen(http.createServer(async (_, response) => (${EVENTS}, await signalled, response.end(await pool.query(${ms})))));
+      cluster.shutdownOnSignals({ close: { server, close: pool.end }, timeoutMs: ${timeoutMs} });`,
+    observe: readStream({ method: 'POST' }),
+    expected: ['xrow', clean('pool ended')],
+  })),
+  ...[
+    [
+      'an entry before a wrapper',
+      'http.Server',
+      '{ close: [() => answer(), { server, close() {} }], timeoutMs: 600_000 }',
+    ],
+    ['a wrapper without a deadline', 'http.Server', '{ close: { server, close: () => answer() }, timeoutMs: 0 }'],
+    [
+      "a server's own close()",
+      '(class extends http.Server { close(done) { return answer(), super.close(done); } })',
+      '{ close: server }',
+    ],
+  ].map(([name, type, options]) => ({
+    name: `a long poll is answered by ${name}`,
+    program: `${LONG_POLL} const server = await listen(new ${type}(poll)); cluster.shutdownOnSignals(${options});`,
+    observe: poll,
+    expected: ['bye', clean()],
+  })),
   {
     name: 'without the mark of `ws` on its socket, a WebSocket is answered and then closed',
     program: `${WS}

@@ -3,6 +3,8 @@ import { expect } from 'vitest';
 import { clean, type Row } from './scene.ts';
 
 const STOPPED = /^(warning|hearsay): .* has failed during the end of this node: the cluster was stopped/;
+const LATE_LISTENER =
+  'warning: the listener of "jobs" has failed during the end of this node: Error: the pool has ended';
 
 /** Publishes 100 messages a second, and ends the program once a listener is busy. */
 export async function underTraffic(scene) {
@@ -11,7 +13,18 @@ export async function underTraffic(scene) {
   return scene.ending();
 }
 
-export const QUERYING_LISTENER = "cluster.subscribe('jobs', async () => (log('busy'), await pool.query(200)));";
+/** It says when a call fails that has begun before the signal. */
+export const QUERYING_LISTENER = `
+  const unsubscribe = cluster.subscribe('jobs', async () => {
+    const isEarly = cluster.isReady;
+    await (log('busy'), pool.query(200)).catch((error) => Promise.reject(isEarly ? new Error('cut off') : error));
+  });`;
+
+/** Like underTraffic(), without the warning of the calls that have begun too late for the pool. */
+export async function withoutLateListeners(scene) {
+  const { lines, ...ending } = await underTraffic(scene);
+  return { ...ending, lines: lines.filter((line) => line !== LATE_LISTENER) };
+}
 
 /** The only host saves its shards with the pool. `/` calls a shard well after the signal. */
 export const ONLY_HOST = `
@@ -19,7 +32,7 @@ export const ONLY_HOST = `
   const lose = async () => (await pool.query(5), ++saved === 16 && log('saved'), '');
   const shards = cluster.shards('s', { count: 16, gain: () => ({}), answer: () => 'shard', lose, onLoss() {} });
   await shards.ready();
-  const callShard = async () => (log('busy'), await signalled, await pool.query(600), String(Buffer.from(await shards.ask('k'))));`;
+  const callShard = async (ms = 600) => (log('busy'), await signalled, await pool.query(ms), String(Buffer.from(await shards.ask('k'))));`;
 
 /** Leaves out the warning that nobody has taken the shards' state. */
 export async function callOnlyHost(scene) {
@@ -44,11 +57,17 @@ async function publishAndEnd(scene, count = 1) {
 
 export const WORK_ROWS: Row[] = [
   ...['[server, pool.end]', "server.on('close', pool.end)"].map((close) => ({
-    name: `listeners finish after the server, and before the pool: ${close}`,
+    name: `listeners finish after the server and before the pool, and only later ones fail: ${close}`,
     program: `const server = await listen(http.createServer()); ${QUERYING_LISTENER} cluster.shutdownOnSignals({ close: ${close} });`,
-    observe: underTraffic,
+    observe: withoutLateListeners,
     expected: clean('pool ended'),
   })),
+  {
+    name: 'no listener fails that an entry before the server has unsubscribed',
+    program: `const server = await listen(http.createServer()); ${QUERYING_LISTENER} cluster.shutdownOnSignals({ close: [unsubscribe, server, pool.end] });`,
+    observe: underTraffic,
+    expected: clean('pool ended'),
+  },
   ...['server', '() => new Promise((resolve) => server.close(resolve))'].map((entry) => ({
     name: `a running request gets messages, and a later entry publishes: ${entry}`,
     program: `
@@ -65,17 +84,27 @@ export const WORK_ROWS: Row[] = [
     },
     expected: ['message', 'a', clean()],
   })),
-  ...['{ server, close: (done) => (pool.end(), server.close(done)) }', '[{ server, close: pool.end }, metrics]'].map(
-    (close) => ({
-      name: `requests reach the only host's shards, which are saved before a framework ends its pool: ${close}`,
-      program: `${ONLY_HOST}
+  ...[
+    '{ server, close: (done) => (pool.end(), server.close(done)) }',
+    '[{ server, close: pool.end }, metrics]',
+    '[server, metrics, pool.end]',
+  ].map((close) => ({
+    name: `requests reach the only host's shards, which are saved before the pool ends: ${close}`,
+    program: `${ONLY_HOST}
         const server = await listen(http.createServer(async (_, response) => response.end(await callShard())));
         const metrics = await listen(http.createServer());
         cluster.shutdownOnSignals({ close: ${close} });`,
-      observe: callOnlyHost,
-      expected: ['shard', clean('saved', 'pool ended')],
-    }),
-  ),
+    observe: callOnlyHost,
+    expected: ['shard', clean('saved', 'pool ended')],
+  })),
+  ...['undefined', '0'].map((timeoutMs) => ({
+    name: `under a wrapper, a request of over 8 s reaches the only host's shards: timeoutMs ${timeoutMs}`,
+    program: `${ONLY_HOST}
+      const server = await listen(http.createServer(async (_, response) => response.end(await callShard(8200))));
+      cluster.shutdownOnSignals({ close: { server, close: pool.end }, timeoutMs: ${timeoutMs} });`,
+    observe: callOnlyHost,
+    expected: ['shard', clean('saved', 'pool ended')],
+  })),
   {
     name: 'a queue of jobs that fail late, and that the program catches, ends no process',
     program: `
@@ -87,10 +116,7 @@ export const WORK_ROWS: Row[] = [
       });
       cluster.shutdownOnSignals({ close: pool.end });`,
     observe: (scene) => publishAndEnd(scene, 10),
-    expected: clean(
-      'pool ended',
-      'warning: the listener of "jobs" has failed during the end of this node: Error: the pool has ended',
-    ),
+    expected: clean('pool ended', LATE_LISTENER),
   },
   {
     name: 'the results of listeners are collected',
@@ -183,5 +209,16 @@ export const WORK_ROWS: Row[] = [
       ...clean('pool ended', 'hearsay: the program has failed during the end of this node: Error: the pool has ended'),
       code: 1,
     },
+  },
+  {
+    name: "a listener for uncaught errors that exits only when it is alone, like Sentry's, still does",
+    program: `
+      process.on('uncaughtException', ({ message }) => process.listenerCount('uncaughtException') === 1 && (log(message), process.exit(1)));
+      cluster.shutdownOnSignals({ close: [pool.end, () => void pool.query(), () => sleep(100)] });`,
+    async observe(scene) {
+      scene.program.signal('SIGTERM');
+      return [await scene.program.ended(), scene.program.output.split('\n').at(-2)];
+    },
+    expected: [1, 'the pool has ended'],
   },
 ];

@@ -77,7 +77,7 @@ describe('work that runs when a shutdown begins', () => {
   const sleep = (sim, name, ms) => new Promise((resolve) => sim.node(name).link.clock.after(ms, resolve));
 
   // Guarantee shutdown-3
-  it('no entry is awaited after two late ones, which follow a delay in which the node is not ready', async () => {
+  it('an entry is still awaited after two late ones, which follow a delay in which the node is not ready', async () => {
     const { sim, clusters, warnings } = await scene(1);
     const [steps, beganMs] = [[], sim.nowMs];
     const step = (ms) => () => steps.push(Math.round(sim.nowMs - beganMs)) && sleep(sim, 'n0', ms);
@@ -85,11 +85,12 @@ describe('work that runs when a shutdown begins', () => {
     const ended = clusters[0].shutdown({ delayMs: 500, close: [step(1e6), step(2000), step(1e6), step(0)] });
     expect(clusters[0].isReady).toBe(false);
     await expect(ended).rejects.toMatchObject({ code: 'ERR_TIMEOUT' });
-    expect([steps, warnings[0]]).toEqual([[500, 10_500, 12_500, 22_500], Array(3).fill('HEARSAY_SHUTDOWN')]);
+    expect([steps, warnings[0]]).toEqual([[500, 10_500, 12_500, 22_500], Array(2).fill('HEARSAY_SHUTDOWN')]);
   });
 
   it.each([
-    [[1e6, 1e6, 1e6], 20_000],
+    [[1e6, 1e6, 1e6], 23_000],
+    [[1e6, 1e6, 2000, 2000], 24_000],
     [[9000, 9000, 9000], 27_000],
     [[1e6, 6000, 6000], 22_000],
   ])('entries that take %j ms end after %i ms', async (times, endMs) => {
@@ -161,6 +162,103 @@ describe('work that runs when a shutdown begins', () => {
     expect(done.size).toBe(100);
   });
 
+  it('in a shutdown with a server, each job runs once, also while earlier ones finish', LONG, async () => {
+    const { sim, clusters } = await scene(3);
+    const begun = [];
+    for (const cluster of clusters)
+      cluster.subscribe('jobs', async ({ data }) => {
+        await sleep(sim, cluster.name, 5);
+        if (!cluster.owners(data.join())[0].isSelf) return;
+        begun.push(data.join());
+        await sleep(sim, cluster.name, 1000);
+      });
+    const traffic = publishSteadily(sim, [clusters[2]], 'jobs');
+    await traffic(300);
+    await Promise.all([clusters[1].shutdown({ close: [createServer(), () => {}] }), traffic(1500)]);
+    await sim.runAsync(2000);
+    expect(new Set(begun).size).toBe(1800);
+    expect(begun.length).toBeLessThan(1810);
+  });
+
+  describe('during the entries that follow a server', () => {
+    /** `n0` is the oldest, and shuts down with entries of 200 ms each while `n1` calls `act` every 10 ms. */
+    async function during({ sim, clusters: [leaver, peer] }, act) {
+      const close = [createServer(), ...Array(3).fill(() => sleep(sim, 'n0', 200))];
+      const ended = leaver.shutdown({ close });
+      for (let i = 0; peer.member('n0').status === 'alive'; i++) await Promise.all([act(`${i}`), sim.runAsync(10)]);
+      await ended;
+    }
+
+    it('each reliable message that is confirmed is delivered', async () => {
+      const world = await scene(2);
+      const [got, confirmed] = [[], []];
+      world.clusters[0].subscribe('t', ({ data }) => got.push(textOf(data)));
+      await during(world, (id) => {
+        const sent = world.clusters[1].send('n0', id, { topic: 't', reliable: true });
+        sent.then(() => confirmed.push(id)).catch(() => {});
+      });
+      expect(confirmed.length).toBeGreaterThan(50);
+      expect(got).toEqual(expect.arrayContaining(confirmed));
+    });
+
+    it('the oldest member goes on with its jobs', async () => {
+      const world = await scene(2);
+      const done = new Set();
+      for (const cluster of world.clusters)
+        cluster.subscribe('jobs', ({ data }) => cluster.oldest().isSelf && done.add(textOf(data)));
+      await during(world, (id) => world.clusters[1].publish('jobs', id));
+      expect([...done]).toEqual(expect.arrayContaining(Array.from({ length: 60 }, (_, i) => `${i}`)));
+    });
+
+    it('an async handler answers', async () => {
+      const world = await scene(2);
+      const asked = [];
+      world.clusters[0].answer(async () => 'ok');
+      await during(world, () => void asked.push(world.clusters[1].ask(['n0'], '').then(({ answers }) => answers.size)));
+      expect(await Promise.all(asked.slice(0, 60))).toEqual(Array(60).fill(1));
+    });
+
+    it("the last one reaches the member's own listener", async () => {
+      const { clusters } = await scene(1);
+      const got = [];
+      clusters[0].subscribe('bye', ({ from }) => got.push(from));
+      await clusters[0].shutdown({ close: [createServer(), () => clusters[0].publish('bye', '')] });
+      expect(got).toEqual(['n0']);
+    });
+  });
+
+  it('listeners that run after the server get the replies that they await', async () => {
+    const { sim, clusters, warnings } = await scene(2);
+    const [peer, leaver] = clusters;
+    const [waiting, steps] = [[], []];
+    peer.subscribe('ask', () => sleep(sim, 'n0', 1000).then(() => peer.publish('reply', '')));
+    leaver.subscribe('reply', () => waiting.shift()());
+    leaver.subscribe('job', async () => {
+      await Promise.all([new Promise((resolve) => waiting.push(resolve)), leaver.publish('ask', '')]);
+      steps.push('job');
+    });
+    for (let i = 0; i < 10; i++) void leaver.publish('job', '');
+    await sim.runAsync(100);
+    await leaver.shutdown({ close: [createServer(), () => steps.push('pool')] });
+    expect([steps, warnings.flat()]).toEqual([[...Array(10).fill('job'), 'pool'], []]);
+  });
+
+  it.each([
+    ['uses up its deadline, once', (server, abort) => [server, abort], 2500, ['HEARSAY_SHUTDOWN']],
+    ['never ends, and uses up its deadline once', (server) => [server, () => {}], 2500, ['HEARSAY_SHUTDOWN']],
+    ['costs no time if that entry is before the server', (server, abort) => [abort, server], 0, []],
+  ])('a listener that waits for an entry %s', async (_, entries, ms, warned) => {
+    const { sim, clusters, warnings } = await scene(1);
+    let abort = () => {};
+    clusters[0].subscribe('t', () => new Promise((resolve) => (abort = resolve)));
+    await clusters[0].publish('t', '');
+    await sim.runAsync(10);
+    const beganMs = sim.nowMs;
+    await clusters[0].shutdown({ close: entries(createServer(), abort) });
+    expect(sim.nowMs - beganMs).toBeCloseTo(ms, -3);
+    expect(warnings[0]).toEqual(warned);
+  });
+
   it.each([0, 1500])('with nothing to wait for, leave() is quick %i ms after a silent failure', async (ms) => {
     const { sim, clusters, warnings } = await scene(4);
     for (const cluster of clusters) cluster.subscribe('t', () => {});
@@ -209,24 +307,24 @@ describe('work that runs when a shutdown begins', () => {
     expect(warnings.flat()).toEqual([]);
   });
 
-  it('an entry that follows the server gets the reply that it awaits, and a quick one is followed by no call', async () => {
+  it('an entry that follows the server gets the reply that it awaits, and a listener that it ends gets no call', async () => {
     const { sim, clusters, warnings } = await scene(2);
     const [peer, leaver] = clusters;
     const steps = [];
     peer.subscribe('ask', () => peer.publish('reply', ''));
     const reply = new Promise((resolve) => leaver.subscribe('reply', resolve));
-    leaver.subscribe('tick', () => void (steps.includes('pool') && steps.push('late')));
+    const unsubscribe = leaver.subscribe('tick', () => void (steps.includes('pool') && steps.push('late')));
     leaver.answer(() => 'self');
     const job = async () => {
       await leaver.publish('ask', '').then(() => reply);
       steps.push(textOf((await leaver.ask(['n1'], '')).answers.get('n1')));
     };
-    const close = [createServer(), job, () => steps.push('pool')];
+    const close = [createServer(), job, unsubscribe, () => steps.push('pool')];
     await Promise.all([leaver.shutdown({ close }), publishSteadily(sim, [peer], 'tick')(500)]);
     expect([steps, warnings.flat()]).toEqual([['self', 'pool'], []]);
   });
 
-  it("a caller's owners() skips a member whose handlers have ended, and oldest() stays", async () => {
+  it("a caller's owners() skips a member that closes its entries, and oldest() stays", async () => {
     const { sim, clusters } = await scene(2);
     const [leaver, caller] = clusters;
     leaver.answer(async () => 'ok');

@@ -1,3 +1,4 @@
+import { AsyncLocalStorage } from 'node:async_hooks';
 import type { Clock } from '../../../core/util/clock.ts';
 import { within } from '../../../core/util/deadline.ts';
 import { isLiving, type Member } from '../../members/member.ts';
@@ -23,11 +24,13 @@ export class Leavers {
   readonly #port: LeaversPort;
   /** The start time of each, by name. */
   readonly #leaving = new Map<string, Member['startedAt']>();
-  /** Their notices have overtaken published messages, for which they are still responsible. */
+  /** Members whose notice has overtaken published messages that wait here. They still own the keys of those messages. */
   readonly #noticed: string[] = [];
   /** True once the program has called owners(). */
   isUsed = false;
   #announced: Promise<unknown> | undefined;
+  /** Marks the calls of asHandedOver(). It exists only until addSelf(), because it slows all promises down. */
+  #handedOver: AsyncLocalStorage<true> | undefined;
 
   constructor(port: LeaversPort) {
     this.#port = port;
@@ -36,8 +39,9 @@ export class Leavers {
   /** Passes `choose` the members that stay. If it finds none among them, it gets all. */
   choose<T>(all: readonly Member[], choose: (members: readonly Member[]) => readonly T[]): readonly T[] {
     this.isUsed = true;
-    if (this.#leaving.size === 0) return choose(all);
-    const chosen = choose(all.filter((one) => !this.#isLeaving(one)));
+    const skipsSelf = this.#handedOver?.getStore() === true;
+    if (this.#leaving.size === 0 && !skipsSelf) return choose(all);
+    const chosen = choose(all.filter((one) => !this.#isLeaving(one) && !(skipsSelf && one.name === this.#port.self())));
     return chosen.length > 0 ? chosen : choose(all);
   }
 
@@ -62,7 +66,19 @@ export class Leavers {
     return this.#announced;
   }
 
+  /**
+   * Calls a listener with a message that has followed the announcement. The new owner gets that message too, so owners()
+   * skips this member in that call, while it still chooses it in the earlier ones.
+   */
+  readonly asHandedOver = (call: () => unknown): unknown => {
+    if (!this.#announced) return call();
+    this.#handedOver ??= new AsyncLocalStorage();
+    return this.#handedOver.run(true, call);
+  };
+
   addSelf(): void {
+    this.#handedOver?.disable();
+    this.#handedOver = undefined;
     if (this.#announced) this.#add(this.#port.self());
   }
 

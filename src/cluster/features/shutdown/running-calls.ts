@@ -46,6 +46,11 @@ export class RunningCalls {
     return this.#calls.size <= this.#awaitingEnd;
   }
 
+  /** The number of calls that have begun, which is the serial of the latest. */
+  get begun(): number {
+    return this.#serial;
+  }
+
   /** Resolves like `result`, and rejects only with what `onError` throws. */
   watch<T>(result: T, kind: Call['kind'], topic: string, onError: OnError): Promise<Awaited<T> | undefined> {
     const call = { serial: ++this.#serial, kind, topic };
@@ -74,15 +79,17 @@ export class RunningCalls {
     });
   }
 
-  /** Waits no longer for the calls that run now. Returns their names, with the number of calls for each. */
-  giveUp(): string[] {
+  /** Waits no longer for the calls up to the serial `last`. Returns their names, with the number of calls for each. */
+  giveUp(last = Number.POSITIVE_INFINITY): string[] {
     if (this.isIdle) return [];
     const counts = new Map<string, number>();
-    for (const { kind, topic } of this.#calls) {
+    for (const call of this.#calls) {
+      const { serial, kind, topic } = call;
+      if (serial > last) break;
+      this.#calls.delete(call);
       const name = topic === '' ? `the ${kind}` : `the ${kind} of ${JSON.stringify(topic)}`;
       counts.set(name, (counts.get(name) ?? 0) + 1);
     }
-    this.#calls.clear();
     this.#awaitingEnd = 0;
     return [...counts].map(([name, count]) => (count > 1 ? `${name} (${count} calls)` : name));
   }

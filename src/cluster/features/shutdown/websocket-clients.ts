@@ -10,6 +10,7 @@ export interface WebSocketServer extends EventEmitter {
 }
 
 const NEVER_SILENT = { silentMs: 0, isUnanswered: false, askedAgoMs: 0 };
+const watched = new WeakMap<WebSocketServer, WebSocketClients>();
 
 export function isWebSocketServer(closable: object): closable is WebSocketServer {
   return 'handleUpgrade' in closable && 'clients' in closable && closable.clients instanceof Set;
@@ -21,7 +22,12 @@ export class WebSocketClients {
   readonly #traffic = new Map<WebSocketLike, Traffic>();
   readonly #ended = new WeakSet<WebSocketLike>();
 
-  constructor(server: WebSocketServer) {
+  static of(server: WebSocketServer): WebSocketClients {
+    return watched.get(server) ?? new WebSocketClients(server);
+  }
+
+  private constructor(server: WebSocketServer) {
+    watched.set(server, this);
     this.#server = server;
     server.prependListener('connection', (client: WebSocketLike) => {
       const socket = socketBelow(client);
@@ -35,7 +41,7 @@ export class WebSocketClients {
     const sweeper = setInterval(() => {
       for (const traffic of this.#traffic.values()) traffic.sweep(SWEEP_MS);
       options.onOnlyStreams();
-      const cut = endStreams(this.#streams(), options, performance.now() - beganMs);
+      const cut = endStreams(this.#streams(), options.limits, performance.now() - beganMs);
       if (cut.length > 0) options.onCut(cut);
     }, SWEEP_MS).unref();
     await closed.finally(() => clearInterval(sweeper));

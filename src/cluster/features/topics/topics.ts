@@ -92,7 +92,7 @@ export interface FlushOptions {
 
 export interface Subscription {
   readonly topic: string;
-  listener: TopicListener;
+  readonly listener: TopicListener;
   readonly onGap: SubscriptionOptions['onGap'];
   readonly sinceMs: number;
   /** The sync that has told the publishers of its topic (see Subscriber). */

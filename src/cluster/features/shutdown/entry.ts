@@ -1,0 +1,160 @@
+import { Server } from 'node:net';
+import { assert } from '../../../core/util/assert.ts';
+import { hasMethods } from '../../input/checks.ts';
+import { type DrainLimits, PARTING_MS } from './budget.ts';
+import { listeningServers } from './internals.ts';
+import { type DrainOptions, ServerConnections } from './server-connections.ts';
+import type { Closable } from './shutdown-options.ts';
+import { describeConnections } from './streams.ts';
+import { isWebSocketServer, WebSocketClients } from './websocket-clients.ts';
+
+/** A `wrapper` is any other object that has a server, such as an application of NestJS. `plain` has no server. */
+type Kind = 'plain' | 'ws' | 'server' | 'fastify' | 'socket.io' | 'wrapper';
+
+/** Where Fastify, Socket.IO and NestJS have their servers. */
+interface Framework {
+  readonly server?: unknown;
+  readonly httpServer?: unknown;
+  getHttpServer?(): unknown;
+  addresses?(): unknown[];
+}
+
+export interface DrainPort extends Pick<DrainOptions, 'onOnlyStreams'> {
+  warn(what: string): void;
+  /** Waits for the running listeners and handlers, and ends the shards. Never rejects. */
+  finishWork(): Promise<void>;
+  hasShards(): boolean;
+}
+
+/** One entry of the option `close`. From its creation on, the connections of its server are watched. */
+export class Entry {
+  readonly name: string;
+  readonly #closable: Closable;
+  readonly #kind: Kind;
+  readonly #servers: ServerConnections[];
+  readonly #clients: WebSocketClients | undefined;
+  #stage: 'serving' | 'draining' | 'closing' = 'serving';
+  /** The result of the entry's own close(), which may begin during drain(). */
+  #closed: Promise<void> | undefined;
+
+  constructor(closable: Closable, index: number) {
+    const server = serverOf(closable);
+    this.name = `close[${index}]`;
+    this.#closable = closable;
+    this.#kind = kindOf(closable, server);
+    this.#servers = server ? [ServerConnections.of(server)] : [];
+    this.#clients = isWebSocketServer(closable) ? WebSocketClients.of(closable) : undefined;
+  }
+
+  get isServer(): boolean {
+    return this.#kind !== 'plain';
+  }
+
+  /** Whether it has a server, and its close() may also end other things. */
+  get isFramework(): boolean {
+    return this.#kind === 'fastify' || this.#kind === 'socket.io' || this.#kind === 'wrapper';
+  }
+
+  /** Stops accepting, and resolves when the connections have ended. Whatever else the entry closes waits for close(). */
+  async drain(limits: DrainLimits, port: DrainPort): Promise<void> {
+    assert(this.isServer && this.#stage === 'serving', 'a server is drained once');
+    this.#stage = 'draining';
+    let isDue = false;
+    const options: DrainOptions = {
+      limits,
+      onCut: (names) => port.warn(`cuts off ${describeConnections(names.length, names)}`),
+      onOnlyStreams: port.onOnlyStreams,
+      onSweep: (elapsedMs, isCalm) => {
+        if (isDue || !this.#isCloseDue(elapsedMs, isCalm, limits, port)) return;
+        isDue = true;
+        // A wrapper may end its pools at once. The other kinds wait for their server's 'close', which is held back.
+        void (this.#kind === 'wrapper' ? port.finishWork().then(() => this.#beginClose()) : this.#beginClose());
+      },
+    };
+    if (this.#clients) return this.#clients.drain(options, this.#beginClose());
+    const [{ server, isHttp }] = this.#servers as [ServerConnections];
+    const addresses = server.listening ? ((this.#closable as Framework).addresses?.().length ?? 0) : 0;
+    this.#servers.push(...serversOnPortOf(server).map(ServerConnections.of));
+    if (addresses > this.#servers.length)
+      port.warn('cuts off the connections on its further addresses; give it one `host`');
+    const drained = this.#servers.map((one) => one.drain(options));
+    // With another protocol than HTTP, only the entry knows how its connections end.
+    if (!isHttp) void this.#beginClose();
+    await Promise.all(drained);
+  }
+
+  close(): Promise<void> {
+    assert(this.#stage === (this.isServer ? 'draining' : 'serving'), 'an entry is closed once, after its drain');
+    this.#stage = 'closing';
+    for (const server of this.#servers) server.release();
+    return this.#beginClose().then(() => this.#closed);
+  }
+
+  /** Ends all connections now, and describes them. */
+  cut(): string {
+    const cuts = [...this.#servers, ...(this.#clients ? [this.#clients] : [])].map((one) => one.cut());
+    const names = cuts.flatMap((one) => one.names);
+    const count = cuts.reduce((sum, one) => sum + one.count, 0);
+    return describeConnections(count, names);
+  }
+
+  /** Whether the entry's close() must begin although connections remain, because it may have to end them itself. */
+  #isCloseDue(elapsedMs: number, isCalm: boolean, limits: DrainLimits, port: DrainPort): boolean {
+    // Fastify's `preClose` hooks answer long polls, so its close() cannot wait for the requests.
+    if (this.#kind === 'server' || this.#kind === 'fastify') return isCalm;
+    // Requests that are still running this late may be long polls.
+    if (this.#servers.some((one) => one.hasRequests))
+      return elapsedMs >= limits.requestMs && (elapsedMs >= limits.shardsMs || !port.hasShards());
+    return this.#kind === 'socket.io' ? isCalm : elapsedMs >= limits.webSocketMs - PARTING_MS;
+  }
+
+  /** Calls the entry's own close(), once. It never rejects: close() above reports the failure. */
+  #beginClose(): Promise<void> {
+    this.#closed ??= callClose(this.#closable);
+    return this.#closed.catch(() => undefined);
+  }
+}
+
+function serverOf(closable: Closable): Server | undefined {
+  if (typeof closable === 'function') return undefined;
+  const framework = closable as Framework;
+  const candidates = [closable, framework.server, framework.httpServer, framework.getHttpServer?.()];
+  return candidates.find((one) => one instanceof Server);
+}
+
+function kindOf(closable: Closable, server: Server | undefined): Kind {
+  if (isWebSocketServer(closable)) return 'ws';
+  if (!server) return 'plain';
+  if (closable instanceof Server) return 'server';
+  if (hasMethods(closable, ['addHook'])) return 'fastify';
+  return hasMethods(closable, ['serverSideEmit']) ? 'socket.io' : 'wrapper';
+}
+
+/** Where `localhost` has two addresses, Fastify has a second server with the same port. */
+function serversOnPortOf(server: Server): Server[] {
+  const portOf = (one: Server): unknown => (one.address() as { readonly port?: number } | null)?.port;
+  const port = portOf(server);
+  return port === undefined ? [] : listeningServers().filter((one) => one !== server && portOf(one) === port);
+}
+
+async function callClose(closable: Closable): Promise<void> {
+  if (typeof closable === 'function') return void (await closable());
+  // NestJS would take a callback for the name of a signal.
+  if (hasMethods(closable, ['enableShutdownHooks'])) return void (await (closable.close as () => unknown)());
+  await new Promise<void>((resolve, reject) => {
+    // Accept a server that is already closed: Socket.IO closes its HTTP server too, and a program may list both.
+    const done = (error?: NodeJS.ErrnoException): void =>
+      error && error.code !== 'ERR_SERVER_NOT_RUNNING' ? reject(error) : resolve();
+    const result = closable.close(done);
+    if (result instanceof Promise || !mayCallBack(closable.close))
+      Promise.resolve(result).then(() => resolve(), reject);
+  });
+}
+
+/** `length` counts neither a rest parameter nor one with a default, so only the source can rule a callback out. */
+function mayCallBack(close: (done: () => void) => unknown): boolean {
+  const source = String(close);
+  return (
+    close.length > 0 || close.name.startsWith('bound ') || !/^[^(]*\(\s*\)/.test(source) || /\barguments\b/.test(source)
+  );
+}
