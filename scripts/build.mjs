@@ -150,6 +150,8 @@ const bundles = [
     plugins: [sharedClasses],
     isCompact: true,
   },
+  { ...esm, entryPoints: { 'esm/jobs': 'src/extensions/jobs/index.ts' }, plugins: [sharedClasses] },
+  { ...cjs, entryPoints: { 'cjs/jobs': 'src/extensions/jobs/index.ts' }, plugins: [sharedClasses], isCompact: true },
   { ...esm, ...socketIo, entryPoints: { 'esm/socket.io': 'src/extensions/socket-io/index.ts' } },
   { ...cjs, ...socketIo, entryPoints: { 'cjs/socket.io': 'src/extensions/socket-io/index.ts' } },
   // Piscina loads this package when a thread should have a lower priority. Our threads have the normal one.
@@ -193,6 +195,7 @@ writeTypes([
   'cluster/leaf/index.d.ts',
   'extensions/socket-io/index.d.ts',
   'extensions/actors/index.d.ts',
+  'extensions/jobs/index.d.ts',
 ]);
 
 // A file that this build has not written belongs to a removed module. (Remove them only now, because programs

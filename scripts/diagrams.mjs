@@ -41,6 +41,7 @@ const LABELS = {
   calls: 'requests over a link',
   leaf: 'a client without a member list',
   actors: 'typed objects on shards',
+  jobs: 'a job for one of several workers',
   'socket-io': 'the Socket.IO adapter',
   driver: 'carries out what an engine asks for',
   layers: 'protocols beside membership',

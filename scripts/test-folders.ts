@@ -7,6 +7,7 @@ export const PURE_FOLDERS: readonly string[] = [
   'core/scenarios',
   'core/wire',
   'extensions/actors',
+  'extensions/jobs',
   'features/layers',
   'features/maps',
   'features/shards',

@@ -64,6 +64,11 @@ export const PAGES: readonly Page[] = [
     description: '`hearsay/actors`: typed objects per key, in memory or in a database.',
   },
   {
+    name: 'jobs',
+    entry: 'extensions/jobs/index',
+    description: '`hearsay/jobs`: a job runs on one of several workers.',
+  },
+  {
     name: 'socket.io',
     entry: 'extensions/socket-io/index',
     description: '`hearsay/socket.io`: an adapter for Socket.IO servers in several processes.',
@@ -71,7 +76,7 @@ export const PAGES: readonly Page[] = [
   { name: 'types', entry: '', description: 'Types that other pages name, and that the package does not export.' },
 ];
 
-const BETA: readonly string[] = ['actors', 'layers', 'leaf', 'shards'];
+const BETA: readonly string[] = ['actors', 'jobs', 'layers', 'leaf', 'shards'];
 
 /** The text at the top of a page, and in the index. */
 export const summaryOf = ({ name, entry, description }: Page): string =>

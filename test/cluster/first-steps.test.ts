@@ -76,6 +76,14 @@ it("the README's processes hear each other in a room", async () => {
   expect(new Set(both.map(({ output }) => /^(\S+) says/m.exec(output)?.[1])).size).toBe(2);
 });
 
+it("the README's job runs in the worker's process", async () => {
+  folder.write('jobs.mjs', programsOf('README.md')['jobs.mjs'] as string);
+  const worker = folder.node(['jobs.mjs', 'worker']);
+  await folder.node(['jobs.mjs']).until(/^49, says \S+$/m);
+  worker.signal('SIGTERM');
+  expect(await worker.ended()).toBe(0);
+});
+
 it("the README's flag changes in the process that runs already", async () => {
   folder.write('flags.mjs', programsOf('README.md')['flags.mjs'] as string);
   const first = folder.node(['flags.mjs']);

@@ -8,6 +8,7 @@ import { testFolder } from '../helpers/folders.ts';
 const PROGRAM = `
 import { subscribe } from 'node:diagnostics_channel';
 import { Cluster, HearsayError, type ClusterOptions, type DiagnosticsChannels, type Member } from 'hearsay';
+import { type JobWorker, jobs } from 'hearsay/jobs';
 import { Leaf } from 'hearsay/leaf';
 import { metricsText } from 'hearsay/prometheus';
 import { Simulation } from 'hearsay/sim';
@@ -19,6 +20,14 @@ export async function names(): Promise<string[]> {
 }
 export const metrics = async (): Promise<string> => metricsText(await Cluster.start(options));
 export const leaves = async (): Promise<Leaf> => (await Cluster.start({ role: 'leaf', seeds: ['a'] })) ?? Leaf.start({ seeds: ['a'] });
+export function lengths(cluster: Cluster): Promise<number> {
+  const queue = jobs<{ text: string }, number>(cluster, 'lengths');
+  const worker: JobWorker = queue.work(async ({ text }, { attempt, signal }) => (signal.aborted ? attempt : text.length));
+  cluster.shutdownOnSignals({ close: [worker, () => undefined] });
+  // @ts-expect-error: a job has its type.
+  void queue.submit('text');
+  return queue.submit({ text: 'a' }, { attempts: 1 });
+}
 subscribe('hearsay:event', (message) => {
   const { cluster, event } = message as DiagnosticsChannels['hearsay:event'];
   if (event.type === 'dead') console.log(cluster, event.member.name);

@@ -158,6 +158,30 @@ describe('the npm package', () => {
     expect(node(script)).toBe(`1 ${loadNative().addon ? 'native' : 'js'}`);
   });
 
+  test.each(['import', 'require'])('jobs work with %s, on a real member and in a simulation', (way) => {
+    const script = join(app, way === 'import' ? 'jobs.mjs' : 'jobs.cjs');
+    const load = way === 'import' ? 'await import' : 'require';
+    writeFileSync(
+      script,
+      `(async () => {
+        const { Cluster, HearsayError } = ${load}('hearsay');
+        const { jobs } = ${load}('hearsay/jobs');
+        const { Simulation } = ${load}('hearsay/sim');
+        const cluster = await Cluster.start({ bind: '127.0.0.1:0' });
+        const worker = jobs(cluster, 'squares').work((n) => n * n);
+        console.log(await jobs(cluster, 'squares').submit(7));
+        await cluster.shutdown({ close: worker });
+        const sim = new Simulation();
+        sim.addNodes(2);
+        sim.joinAll();
+        jobs(sim.cluster('n0'), 'squares').work((n) => n * n);
+        const error = await jobs(sim.cluster('n1'), 'other').submit(1).catch((reason) => reason);
+        console.log(await jobs(sim.cluster('n1'), 'squares').submit(8), error instanceof HearsayError, error.code);
+      })();`,
+    );
+    expect(node(script)).toBe('49\n64 true ERR_NO_WORKER');
+  });
+
   // These mostly wait for timeouts.
   test.concurrent.each([
     ['gossip-protocol', /carol heard from alice: the kettle is on/],

@@ -1,7 +1,7 @@
 // The modules of docs/recipes.md that need no other package, as printed, against the built package.
 import { memoryStore } from 'hearsay/actors';
 import { Simulation } from 'hearsay/sim';
-import { expect, onTestFinished, test, vi } from 'vitest';
+import { expect, onTestFinished, test } from 'vitest';
 import { LONG } from '../helpers/long.ts';
 import { recipeLoader } from './recipe-loader.ts';
 
@@ -109,51 +109,4 @@ test('a hot reload stops the earlier member', LONG, async () => {
   const second = await load('member.ts');
   onTestFinished(() => second.cluster.stop());
   expect([first.cluster.isStopped, second.cluster.isStopped]).toEqual([true, false]);
-});
-
-test('a job goes to one worker, and to another when that one fails, is busy, crashes or pauses', LONG, async () => {
-  const { work, submit } = await load('jobs.ts');
-  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
-  const sim = new Simulation({ seed: 1, tick: (ms) => vi.advanceTimersByTime(ms), tickMs: 10 });
-  const [sender, ...workers] = sim.addNodes(6).map(({ name }) => name);
-  sim.joinAll();
-  const runs: { name: string; id: string }[] = [];
-  let onFirstRun = (_name: string): unknown => undefined;
-  const sleep = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms));
-  const send = async (jobs = 1) => {
-    runs.length = 0;
-    let results: PromiseSettledResult<string>[] | undefined;
-    void Promise.allSettled(
-      Array.from({ length: jobs }, () => submit(sim.cluster(sender), 'mail', { to: 'ada' })),
-    ).then((all) => (results = all));
-    await sim.untilAsync(() => results !== undefined, 20_000);
-    return results.map(({ value, reason }) => value ?? reason.message);
-  };
-  expect(await send()).toEqual([expect.stringMatching(/failed 6 times; there is no worker/)]);
-  for (const name of workers) {
-    await sim.cluster(name).setTags({ role: 'worker' });
-    work(sim.cluster(name), 'mail', 1, async ({ to }, id: string) => {
-      expect(to).toBe('ada');
-      if (runs.push({ name, id }) === 1) onFirstRun(name);
-      await sleep(50);
-    });
-  }
-  await sim.runAsync(2000);
-  // More jobs than workers, so some find theirs busy.
-  expect((await send(7)).sort()).toEqual(runs.map(({ name }) => name).sort());
-  expect(new Set(runs.map(({ id }) => id)).size).toBe(7);
-
-  onFirstRun = (name) => void sim.cluster(name).shutdown();
-  expect(await send()).toEqual(runs.map(({ name }) => name));
-  await sim.runAsync(3000);
-  for (const fault of [
-    () => JSON.parse('{'),
-    (name) => void sleep(10).then(() => sim.crash(name, { closeSockets: true })),
-    (name) => void sleep(10).then(() => sim.pause(name, 8000)),
-  ]) {
-    onFirstRun = fault;
-    const [finisher] = await send();
-    expect(runs).toEqual([runs[0], { name: finisher, id: runs[0].id }]);
-    expect(finisher).not.toBe(runs[0].name);
-  }
 });

@@ -116,6 +116,8 @@ const ROOMS: Readonly<Record<string, Allowed>> = {
   metrics: { rooms: ['util', 'protocol', 'cluster'], modules: [] },
   // The exports of `hearsay/actors`, on top of the public shards.
   actors: { rooms: ['util', 'root'], modules: ['node:async_hooks', 'node:buffer'] },
+  // The exports of `hearsay/jobs`. It uses hearsay as any program does.
+  jobs: { rooms: ['util', 'root'], modules: ['node:buffer', 'node:process'] },
   // The exports of `hearsay/socket.io`. It uses hearsay as any program does.
   'socket-io': { rooms: ['util', 'root'], modules: ['node:crypto', 'socket.io-adapter'] },
   // A simulated node has the Cluster of production, with a simulated clock and network.
@@ -199,6 +201,10 @@ const EXCEPTIONS: Readonly<Record<string, readonly string[]>> = {
   ],
   'src/features/maps/store/snapshot.ts': ['../../../core/kernels/js/hash64.ts'],
   'src/features/maps/replication/packing.ts': ['node:zlib'],
+  // Jobs check JSON as actors do, and carry a thrown error as shards do. Both files have only pure functions.
+  'src/extensions/jobs/sender.ts': ['../actors/json.ts'],
+  'src/extensions/jobs/run.ts': ['../actors/json.ts', '../../features/shards/remote-error.ts'],
+  'src/extensions/jobs/remote-worker.ts': ['../../features/shards/remote-error.ts'],
   // It warns of a misspelt option, which changes no result.
   'src/core/util/options.ts': ['node:process'],
   // Shows which profile its Cluster chooses.

@@ -42,6 +42,7 @@ const PAGES = readdirSync(repoPath('docs'))
 
 const SIMULATION = "import { Simulation } from 'hearsay/sim'; const sim = new Simulation(); sim.addNodes(3);";
 const ACTORS = "import { actors, memoryStore, postgresStore } from 'hearsay/actors';";
+const JOBS = "import { jobs } from 'hearsay/jobs'; const squares = jobs(cluster, 'squares');";
 
 /** What the reference's examples of a class take for granted, beyond CONTEXT. */
 const PRELUDES: Record<string, string> = {
@@ -49,6 +50,8 @@ const PRELUDES: Record<string, string> = {
   Shards: "const shards = cluster.shards('carts', { gain: () => ({}), answer: () => 'ok' });",
   Singleton: "const singleton = cluster.singleton('ids', { gain: () => ({}), answer: () => 'ok' });",
   Actors: `${ACTORS} const carts = actors(cluster, 'carts', { init: () => ({}), methods: { add: (_, item = '') => item } });`,
+  Jobs: JOBS,
+  JobWorker: `${JOBS} const worker = squares.work(() => 1);`,
   ActorContext: ACTORS,
   AlarmContext: ACTORS,
   Simulation: SIMULATION,

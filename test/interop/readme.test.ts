@@ -63,6 +63,9 @@ test.each(['npm 12', 'pnpm 12'])("%s: the README's programs run", SLOW, async (m
   await stopAll();
   await Promise.all([start('room.mjs')('says hello'), start('room.mjs')('says hello')]);
   await stopAll();
+  start('jobs.mjs', 'worker');
+  await start('jobs.mjs')('49, says');
+  await stopAll();
   const flags = start('flags.mjs');
   await flags('theme is light');
   start('flags.mjs', 'dark');

@@ -55,6 +55,7 @@ export const ERROR_CODES = [
   'ERR_SNAPSHOT_INVALID',
   'ERR_SNAPSHOT_FAILED',
   'ERR_ABORTED',
+  'ERR_NO_WORKER',
 ] as const;
 
 /** The `code` of a HearsayError. docs/errors.md explains each. */

@@ -16,7 +16,6 @@ beforeAll(async () => {
     'fastify-chat.ts',
     'grpc-call.ts',
     'cache.ts',
-    'jobs.ts',
     'limit.ts',
     'presence.ts',
     'flags.ts',

@@ -1,0 +1,83 @@
+import { emitWarning } from 'node:process';
+import { type BackoffPolicy, backoffMs } from '../../core/util/backoff.ts';
+import { errorMessage } from '../../core/util/error-message.ts';
+import type { WarningCode } from '../../core/util/errors.ts';
+import { type Answers, type Cluster, HearsayError, type Member } from '../../index.ts';
+import { hasEnded, type Sleeper } from './sleeper.ts';
+import type { Greeting } from './wire.ts';
+
+/** How long a request waits for its answer, ms. */
+export const ASK_MS = 5000;
+const GREET_AGAIN: BackoffPolicy = { firstMs: 250, maxMs: 2000 };
+
+/** The use that the jobs of one name make of their Cluster. */
+export class Channel {
+  readonly cluster: Cluster;
+  readonly sleeper: Sleeper;
+  readonly name: string;
+  readonly topic: string;
+  /** The members for which a greeting waits to be sent. */
+  readonly #ungreeted: Record<Greeting, Set<string>> = { seek: new Set(), here: new Set() };
+  #invalid = 0;
+
+  constructor(cluster: Cluster, sleeper: Sleeper, name: string) {
+    this.cluster = cluster;
+    this.sleeper = sleeper;
+    this.name = name;
+    this.topic = `hearsay.jobs.${name}`;
+  }
+
+  /** Resolves with undefined when this member has ended. A call that it refuses counts as an error of each member. */
+  ask(members: readonly string[], request: string): Promise<Answers | undefined> {
+    if (hasEnded(this.cluster)) return Promise.resolve(undefined);
+    return this.cluster.ask(members, request, { topic: this.topic, timeoutMs: ASK_MS }).catch((error: unknown) => {
+      if (this.cluster.isStopped) return undefined;
+      const errors = new Map(members.map((name) => [name, errorMessage(error)]));
+      return { answers: new Map(), errors, silent: [], unable: [] };
+    });
+  }
+
+  /** The member of this name, if it is alive or suspect. */
+  living(name: string): Member | undefined {
+    const member = this.cluster.isStopped ? undefined : this.cluster.member(name);
+    return member?.status === 'alive' || member?.status === 'suspect' ? member : undefined;
+  }
+
+  /** Greets these members, by default all, until each has got the greeting or is gone. */
+  greet(type: Greeting, members = this.cluster.members().map(({ name }) => name), failures = 0): void {
+    const ungreeted = this.#ungreeted[type];
+    const isPlanned = ungreeted.size > 0;
+    for (const name of members) ungreeted.add(name);
+    if (!isPlanned) void Promise.resolve().then(() => this.#sendGreeting(type, failures));
+  }
+
+  async #sendGreeting(type: Greeting, failures: number): Promise<void> {
+    const members = [...this.#ungreeted[type]].filter((name) => this.living(name)?.extended);
+    this.#ungreeted[type].clear();
+    if (members.length === 0) return;
+    // A request to one member would open a connection to it. With this member as a second one, it travels in a packet.
+    const outcome = await this.ask([...new Set([this.cluster.name, ...members])], JSON.stringify({ type }));
+    const missed = outcome ? [...outcome.silent, ...outcome.errors.keys()] : [];
+    if (missed.length > 0 && (await this.sleeper.sleep(backoffMs(GREET_AGAIN, failures + 1, 0))))
+      this.greet(type, missed, failures + 1);
+  }
+
+  /** Counts a message that was dropped, and warns of the first, the tenth, the hundredth and so on. */
+  onInvalid(from: string): void {
+    if (!Number.isInteger(Math.log10(++this.#invalid))) return;
+    const message = this.#named(`dropped an invalid message of ${JSON.stringify(from)} (${this.#invalid} so far)`);
+    emitWarning(message, { type: 'HearsayWarning', code: 'HEARSAY_JOBS' satisfies WarningCode });
+  }
+
+  error(code: HearsayError['code'], message: string, options?: { readonly cause: unknown }): HearsayError {
+    return new HearsayError(code, this.#named(message), options);
+  }
+
+  stopped(): HearsayError {
+    return this.error('ERR_CLUSTER_STOPPED', 'this member has left or stopped');
+  }
+
+  #named(message: string): string {
+    return `jobs ${JSON.stringify(this.name)}: ${message}`;
+  }
+}

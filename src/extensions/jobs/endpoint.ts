@@ -1,0 +1,63 @@
+import type { Cluster, Question } from '../../index.ts';
+import { Channel } from './channel.ts';
+import { Sender } from './sender.ts';
+import { hasEnded, type Sleeper } from './sleeper.ts';
+import type { JobHandler, JobWorker } from './types.ts';
+import { GONE, parseRequest } from './wire.ts';
+import { Worker } from './worker.ts';
+
+/** The jobs of one name at one member. It passes requests to its sender and its worker, and makes both known. */
+export class Endpoint {
+  readonly #channel: Channel;
+  #sender: Sender | undefined;
+  #lastWorker: Worker | undefined;
+
+  constructor(cluster: Cluster, sleeper: Sleeper, name: string) {
+    this.#channel = new Channel(cluster, sleeper, name);
+    cluster.answer((question) => this.#answer(question), { topic: this.#channel.topic });
+  }
+
+  get sender(): Sender {
+    if (hasEnded(this.#channel.cluster)) throw this.#channel.stopped();
+    if (!this.#sender) {
+      this.#sender = new Sender(this.#channel);
+      this.#channel.greet('seek');
+    }
+    return this.#sender;
+  }
+
+  work(handler: JobHandler<unknown, unknown>, concurrency: number): JobWorker {
+    const channel = this.#channel;
+    if (hasEnded(channel.cluster)) throw channel.stopped();
+    if (this.#worker)
+      throw channel.error('ERR_ARGUMENT_INVALID', 'this member has a worker already; await its close() first');
+    const worker = new Worker(channel, handler, concurrency);
+    this.#lastWorker = worker;
+    channel.greet('here');
+    return { close: () => worker.close() };
+  }
+
+  /** Both sides greet, because either may learn of the other before its program has called jobs(). */
+  onJoin(member: string): void {
+    if (this.#sender) this.#channel.greet('seek', [member]);
+    if (this.#worker) this.#channel.greet('here', [member]);
+  }
+
+  get #worker(): Worker | undefined {
+    return this.#lastWorker?.hasEnded ? undefined : this.#lastWorker;
+  }
+
+  #answer({ from, data }: Question): string | Promise<string> {
+    const request = parseRequest(data);
+    if (!request) {
+      this.#channel.onInvalid(from);
+      throw new Error('this is no request of hearsay/jobs');
+    }
+    if (request.type === 'poll') return this.#worker?.onPoll(from, request) ?? GONE;
+    if (request.type === 'nudge') this.#worker?.onNudge(from, request);
+    else if (request.type === 'here') this.#sender?.onWorker(from);
+    // The answer to `seek` cannot say this: ask() returns its answers only when the slowest member has given one.
+    else if (this.#worker) this.#channel.greet('here', [from]);
+    return '';
+  }
+}
