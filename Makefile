@@ -179,6 +179,9 @@ calls: build ## Calls to another process beside undici: rate and CPU time (90 s;
 pubsub: build out/pubsub/package.json ## Topics beside Redis and NATS (7 minutes; needs redis-server and nats-server)
 	@$(NODE_TS) bench/pubsub/main.ts $(ARGS)
 
+jobs: build out/pubsub/package.json ## Jobs beside a queue group of NATS (3 minutes; needs nats-server)
+	@NODE_OPTIONS=--expose-gc $(NODE_TS) bench/jobs/main.ts $(ARGS)
+
 socket-io: build ## The Socket.IO adapter beside that for Redis (3 minutes; needs redis-server)
 	@node scripts/interop.mjs --prepare adapters
 	@$(NODE_TS) bench/socket-io.ts $(ARGS)

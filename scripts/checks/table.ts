@@ -88,6 +88,7 @@ function ci(): Check[] {
     row('tiny-sockets', 'busy', 20, make('calls socket-io actors alarms many-maps BENCH_SMOKE=1')),
     row('tiny-map-speed', 'busy', 10, make('map-speed BENCH_SMOKE=1')),
     row('tiny-pubsub', 'busy', 10, make('pubsub BENCH_SMOKE=1', '--processes 3 --bytes 100 --rounds 1')),
+    row('tiny-jobs', 'busy', 10, make('jobs BENCH_SMOKE=1'), { after: 'tiny-pubsub' }),
   ];
 }
 
@@ -99,7 +100,7 @@ function release(): Check[] {
   const product = { inputs: [...sources, ':!test'] };
   const library = { inputs: [...product.inputs, ':!src/agent', ':!src/cli/operator'] };
   const engine = {
-    inputs: [...library.inputs, ':!src/extensions/actors', ':!src/extensions/socket-io', ':!src/extensions/metrics'],
+    inputs: [...library.inputs, ':!src/extensions'],
   };
   const onOtherNode = (major: number): string =>
     `${onNode(major, make('-j2 test-pure test-system'))}; ${onNode(major, make('test-system TAGS=long'))}`;
@@ -151,6 +152,7 @@ function figures(): Check[] {
     figure('calls', 'alone', CALLS),
     figure('actors', 'alone', ACTORS),
     figure('alarms', 'alone', ACTORS),
+    figure('jobs', 'alone', [...CALLS, 'src/cluster/features/calls', 'src/extensions/jobs']),
     figure('isolation', 'alone', MESSAGES),
     figure('socket-io', 'alone', [...MESSAGES, 'src/extensions/socket-io']),
     figure('bench', 'alone', [...MEMBERSHIP, ...MAPS, 'src/cluster', 'src/core/transport'], '', 'program'),
