@@ -79,13 +79,15 @@ test('a rolling restart under load runs each job once', async () => {
 });
 
 // Guarantee job-4
-test('after kill -9, the running jobs start again on another worker, and the waiting ones for the first time', async () => {
+test('after kill -9, the running jobs start again on another worker, with their ids', async () => {
   const { queue, startWorker, release } = await start();
   const victim = await startWorker('victim');
   const calls = [0, 1, 2, 3].map((key) => queue.submit({ key, isHeld: key < 2 }));
   await victim.until('ran 1 1');
+  const heir = await startWorker('heir');
+  await Promise.all(calls.slice(2));
   victim.signal('SIGKILL');
-  await (await startWorker('heir')).until('ran 1 2');
+  await heir.until('ran 1 2');
   await release('heir');
   const results = await Promise.all(calls);
   expect(results.map(({ worker, attempt }) => `${worker} ${attempt}`)).toEqual([

@@ -172,7 +172,7 @@ describe('the npm package', () => {
         console.log(await jobs(cluster, 'squares').submit(7));
         await cluster.shutdown({ close: worker });
         const sim = new Simulation();
-        sim.addNodes(2);
+        sim.addNodes(3);
         sim.joinAll();
         jobs(sim.cluster('n0'), 'squares').work((n) => n * n);
         const error = await jobs(sim.cluster('n1'), 'other').submit(1).catch((reason) => reason);

@@ -1,14 +1,11 @@
 import { emitWarning } from 'node:process';
-import { type BackoffPolicy, backoffMs } from '../../core/util/backoff.ts';
 import { errorMessage } from '../../core/util/error-message.ts';
 import type { WarningCode } from '../../core/util/errors.ts';
 import { type Answers, type Cluster, HearsayError, type Member } from '../../index.ts';
 import { hasEnded, type Sleeper } from './sleeper.ts';
-import type { Greeting } from './wire.ts';
 
 /** How long a request waits for its answer, ms. */
 export const ASK_MS = 5000;
-const GREET_AGAIN: BackoffPolicy = { firstMs: 250, maxMs: 2000 };
 
 /** The use that the jobs of one name make of their Cluster. */
 export class Channel {
@@ -16,8 +13,6 @@ export class Channel {
   readonly sleeper: Sleeper;
   readonly name: string;
   readonly topic: string;
-  /** The members for which a greeting waits to be sent. */
-  readonly #ungreeted: Record<Greeting, Set<string>> = { seek: new Set(), here: new Set() };
   #invalid = 0;
 
   constructor(cluster: Cluster, sleeper: Sleeper, name: string) {
@@ -41,25 +36,6 @@ export class Channel {
   living(name: string): Member | undefined {
     const member = this.cluster.isStopped ? undefined : this.cluster.member(name);
     return member?.status === 'alive' || member?.status === 'suspect' ? member : undefined;
-  }
-
-  /** Greets these members, by default all, until each has got the greeting or is gone. */
-  greet(type: Greeting, members = this.cluster.members().map(({ name }) => name), failures = 0): void {
-    const ungreeted = this.#ungreeted[type];
-    const isPlanned = ungreeted.size > 0;
-    for (const name of members) ungreeted.add(name);
-    if (!isPlanned) void Promise.resolve().then(() => this.#sendGreeting(type, failures));
-  }
-
-  async #sendGreeting(type: Greeting, failures: number): Promise<void> {
-    const members = [...this.#ungreeted[type]].filter((name) => this.living(name)?.extended);
-    this.#ungreeted[type].clear();
-    if (members.length === 0) return;
-    // A request to one member would open a connection to it. With this member as a second one, it travels in a packet.
-    const outcome = await this.ask([...new Set([this.cluster.name, ...members])], JSON.stringify({ type }));
-    const missed = outcome ? [...outcome.silent, ...outcome.errors.keys()] : [];
-    if (missed.length > 0 && (await this.sleeper.sleep(backoffMs(GREET_AGAIN, failures + 1, 0))))
-      this.greet(type, missed, failures + 1);
   }
 
   /** Counts a message that was dropped, and warns of the first, the tenth, the hundredth and so on. */

@@ -1,5 +1,6 @@
 import type { Cluster, Question } from '../../index.ts';
 import { Channel } from './channel.ts';
+import { Greeter } from './greeter.ts';
 import { Sender } from './sender.ts';
 import { hasEnded, type Sleeper } from './sleeper.ts';
 import type { JobHandler, JobWorker } from './types.ts';
@@ -9,19 +10,23 @@ import { Worker } from './worker.ts';
 /** The jobs of one name at one member. It passes requests to its sender and its worker, and makes both known. */
 export class Endpoint {
   readonly #channel: Channel;
+  readonly #seek: Greeter;
+  readonly #here: Greeter;
   #sender: Sender | undefined;
   #lastWorker: Worker | undefined;
 
   constructor(cluster: Cluster, sleeper: Sleeper, name: string) {
     this.#channel = new Channel(cluster, sleeper, name);
+    this.#seek = new Greeter(this.#channel, 'seek');
+    this.#here = new Greeter(this.#channel, 'here');
     cluster.answer((question) => this.#answer(question), { topic: this.#channel.topic });
   }
 
   get sender(): Sender {
     if (hasEnded(this.#channel.cluster)) throw this.#channel.stopped();
     if (!this.#sender) {
-      this.#sender = new Sender(this.#channel);
-      this.#channel.greet('seek');
+      this.#sender = new Sender(this.#channel, this.#seek);
+      this.#seek.greetAll();
     }
     return this.#sender;
   }
@@ -33,14 +38,14 @@ export class Endpoint {
       throw channel.error('ERR_ARGUMENT_INVALID', 'this member has a worker already; await its close() first');
     const worker = new Worker(channel, handler, concurrency);
     this.#lastWorker = worker;
-    channel.greet('here');
+    this.#here.greetAll();
     return { close: () => worker.close() };
   }
 
   /** Both sides greet, because either may learn of the other before its program has called jobs(). */
   onJoin(member: string): void {
-    if (this.#sender) this.#channel.greet('seek', [member]);
-    if (this.#worker) this.#channel.greet('here', [member]);
+    if (this.#sender) this.#seek.greet(member);
+    if (this.#worker) this.#here.greet(member);
   }
 
   get #worker(): Worker | undefined {
@@ -57,7 +62,7 @@ export class Endpoint {
     if (request.type === 'nudge') this.#worker?.onNudge(from, request);
     else if (request.type === 'here') this.#sender?.onWorker(from);
     // The answer to `seek` cannot say this: ask() returns its answers only when the slowest member has given one.
-    else if (this.#worker) this.#channel.greet('here', [from]);
+    else if (this.#worker) this.#here.greet(from);
     return '';
   }
 }

@@ -4,6 +4,7 @@ import { toJson } from '../actors/json.ts';
 import type { SubmitSettings } from './arguments.ts';
 import { batched } from './batched.ts';
 import type { Channel } from './channel.ts';
+import type { Greeter } from './greeter.ts';
 import { type Job, JobQueue } from './job-queue.ts';
 import { RemoteWorker, type SenderPort } from './remote-worker.ts';
 import { Signals } from './signals.ts';
@@ -24,8 +25,11 @@ export class Sender implements SenderPort {
   readonly channel: Channel;
   readonly boot: string;
   readonly queue = new JobQueue();
+  readonly #seek: Greeter;
   /** By member. The one that was asked longest ago comes first. */
   readonly #workers = new Map<string, RemoteWorker>();
+  /** The members whose session this sender has ended. Their workers may not know that. */
+  readonly #givenUp = new Set<string>();
   readonly #signals = new Signals<Job>((job, signal) => this.#abort(job, signal));
   readonly #planSearch = batched(() => this.#search());
   #serial = 0;
@@ -39,7 +43,8 @@ export class Sender implements SenderPort {
   #lastWorkerTick = 0;
   #isTicking = false;
 
-  constructor(channel: Channel) {
+  constructor(channel: Channel, seek: Greeter) {
+    this.#seek = seek;
     this.channel = channel;
     this.boot = bootOf(channel.cluster.self);
   }
@@ -83,7 +88,10 @@ export class Sender implements SenderPort {
     // Only a poll notices that a worker is gone, and an idle sender has none.
     for (const [name, worker] of this.#workers)
       if (worker.isIdle && !this.channel.living(name)) this.#workers.delete(name);
-    this.#workers.set(member, new RemoteWorker(this, member, ++this.#sessions));
+    const worker = new RemoteWorker(this, member, ++this.#sessions);
+    this.#workers.set(member, worker);
+    // A first poll replaces the old session, for whose results the worker's close() would wait.
+    if (this.#givenUp.delete(member)) worker.askForSlots();
     this.#planSearch();
   }
 
@@ -111,6 +119,8 @@ export class Sender implements SenderPort {
 
   onLost(member: string, jobs: readonly Job[], why: string): void {
     this.#workers.delete(member);
+    for (const name of this.#givenUp) if (!this.channel.cluster.member(name)) this.#givenUp.delete(name);
+    this.#givenUp.add(member);
     for (const job of jobs) {
       const { attempts } = job.settings;
       if (job.attempt++ < attempts) continue;
@@ -119,7 +129,7 @@ export class Sender implements SenderPort {
     }
     this.onRefused(jobs);
     // It may have a new worker, or become reachable again.
-    this.channel.greet('seek', [member]);
+    this.#seek.greet(member);
   }
 
   onStopped(jobs: readonly Job[]): void {

@@ -145,10 +145,10 @@ export class Worker {
 
   /** An open offer counts, because its jobs may be on their way. Their sender must learn that they have not started. */
   get #isAwaitingSenders(): boolean {
-    return [...this.#sessions.values()].some(
-      ({ member, offer, hasResults, ticks }) =>
-        (offer > 0 || hasResults) && ticks < FETCH_TICKS && this.#channel.living(member),
-    );
+    return [...this.#sessions.values()].some(({ member, boot, offer, hasResults, ticks }) => {
+      const sender = (offer > 0 || hasResults) && ticks < FETCH_TICKS && this.#channel.living(member);
+      return sender && bootOf(sender) === boot;
+    });
   }
 
   get #needsTicks(): boolean {

@@ -70,6 +70,32 @@ test('a sender that was paused and declared dead gets its results', async () => 
   expect(runs).toHaveLength(2);
 });
 
+test('close() does not wait for a sender that has been replaced by a new process', async () => {
+  const { sim, work, submit, untilRuns } = startWorld(['s', 'a']);
+  const worker = work('a');
+  void submit('s', 'job', 2000);
+  await untilRuns(1);
+  sim.crash('s', { closeSockets: true });
+  await sim.runAsync(500);
+  sim.restart('s');
+  await sim.runAsync(3000);
+  expect(sim.cluster('a').member('s').status).toBe('alive');
+  await sim.untilAsync(worker.close(), 100);
+});
+
+test('close() does not wait for a sender that has given its job to another worker', async () => {
+  const { sim, work, submit, outcomes, untilRuns } = startWorld(['s', 'a', 'b']);
+  const worker = work('a');
+  const call = submit('s', 'job', 500);
+  await untilRuns(1);
+  work('b');
+  sim.pause('a', 4000);
+  expect(await outcomes([call])).toEqual(['job']);
+  await sim.runAsync(6000);
+  expect(sim.cluster('s').member('a').status).toBe('alive');
+  await sim.untilAsync(worker.close(), 100);
+});
+
 test('lost answers repeat no job and lose no result', async () => {
   const { sim, runs, work, submit, outcomes } = startWorld(['s', 'a']);
   work('a', 3);
@@ -90,6 +116,7 @@ test('a living worker that answers nothing is given up after 30 s, and used agai
   await untilRuns(1);
   const other = work('b');
   const ask = sim.cluster('s').ask.bind(sim.cluster('s'));
+  const ping = vi.spyOn(sim.cluster('s'), 'ping').mockRejectedValue(new Error('no ack'));
   const cut = vi.spyOn(sim.cluster('s'), 'ask').mockImplementation(async (members, data, options) => {
     if (!members.includes('a')) return ask(members, data, options);
     await new Promise((resolve) => sim.node('s').link.clock.after(options.timeoutMs, resolve));
@@ -98,7 +125,9 @@ test('a living worker that answers nothing is given up after 30 s, and used agai
   expect(await outcomes([call], 40_000)).toEqual(['job']);
   expect(runs[1]).toMatchObject({ worker: 'b', attempt: 2 });
   expect(runs[1].atMs - runs[0].atMs).toBeGreaterThan(30_000);
+  await sim.runAsync(60_000);
   cut.mockRestore();
+  ping.mockRestore();
   await sim.untilAsync(other.close(), 100);
   expect(await outcomes([submit('s', 'later')])).toEqual(['later']);
 });
@@ -113,6 +142,16 @@ test('a worker that begins during a partition is found after it', LONG, async ()
   heal();
   await sim.untilAsync(() => sim.isConverged(), 60_000);
   expect(await outcomes([submit('s', 'job')], 1000)).toEqual(['job']);
+});
+
+test('a worker that is blocked at the first job of a sender is found afterwards', async () => {
+  const { sim, work, submit, outcomes } = startWorld(['s', 'a']);
+  work('a');
+  await sim.runAsync(100);
+  sim.block('a', 20_000);
+  expect(await outcomes([submit('s', 'early')])).toMatchObject([{ code: 'ERR_NO_WORKER' }]);
+  await sim.runAsync(10_000);
+  expect(await outcomes([submit('s', 'late')], 1000)).toEqual(['late']);
 });
 
 test.each([0, 1, 2, 3, 4, 5])('a worker is replaced %i ms into a burst, and no job notices', async (ms) => {
@@ -158,12 +197,12 @@ test('a job without a worker rejects when its member stops', async () => {
   expect(await outcomes([call], 10)).toMatchObject([{ code: 'ERR_CLUSTER_STOPPED' }]);
 });
 
-test('idle senders and workers send nothing and set no timer', async () => {
-  const { sim, work, submit, outcomes } = startWorld(['s', 'a', 'b']);
+test('idle senders and workers send nothing and set no timer, also beside a node without a Cluster', async () => {
+  const { sim, work, submit, outcomes } = startWorld(['s', 'a', 'b', 'bare']);
   work('a');
   work('b');
   await outcomes(upTo(5).map((i) => submit('s', i, 50)));
-  await sim.runAsync(1000);
+  await sim.runAsync(11_000);
   const asks = ['s', 'a', 'b'].map((name) => vi.spyOn(sim.cluster(name), 'ask'));
   await sim.runAsync(10_000);
   expect(asks.flatMap(({ mock }) => mock.calls)).toEqual([]);

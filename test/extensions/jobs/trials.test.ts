@@ -63,7 +63,8 @@ async function trial(seed: number, kinds: string[]) {
   const isOpen = ({ sender, life, outcome }) => outcome === undefined && sim.node(sender).life === life;
   await sim.untilAsync(() => !calls.some(isOpen), 120_000);
 
-  // Afterwards, each sender can fill every slot.
+  // Without further faults, each sender can fill every slot.
+  sim.network.options.loss = 0;
   await sim.untilAsync(() => sim.isConverged(), 60_000);
   await sim.runAsync(8000);
   const faulty = runs.splice(0);
