@@ -13,7 +13,7 @@ export type Asked =
   | { readonly kind: 'address'; readonly ip: Uint8Array }
   /** `7.2.0.192.in-addr.arpa`: the members at 192.0.2.7. */
   | { readonly kind: 'reverse'; readonly host: string }
-  /** `hearsay` itself. */
+  /** The top of a zone: `hearsay`, `in-addr.arpa` or `ip6.arpa`. */
   | { readonly kind: 'domain' }
   /** `ns.hearsay`: the server that answers. */
   | { readonly kind: 'server' }
@@ -92,6 +92,7 @@ function readAddress(labels: readonly string[]): Asked {
 function readReverse(labels: readonly string[]): Asked {
   const [family, ...parts] = labels.toReversed();
   if (family !== 'in-addr' && family !== 'ip6') return FOREIGN;
+  if (parts.length === 0) return { kind: 'domain' };
   const isV4 = family === 'in-addr';
   if (!parts.every((part) => (isV4 ? /^\d{1,3}$/ : /^[0-9a-f]$/).test(part) && !(Number(part) > 255))) return NOTHING;
   if (parts.length < (isV4 ? 4 : 32)) return PARENT;

@@ -2,7 +2,7 @@
 export const DNS_LIMITS = {
   /** Connections over TCP at the same time. */
   connections: 256,
-  /** A connection without traffic is closed after this time, ms. */
+  /** A connection without a complete query is closed after this time, ms. */
   idleMs: 10_000,
   /**
    * Maximum number of bytes per second that are sent over UDP to one remote address. The limit is needed because a

@@ -78,7 +78,8 @@ export class Names {
     const known = choices.get(key);
     if (known) return known;
     if (choices.size >= CHOICES_MAX) choices.clear();
-    const chosen = withoutEqualRecords(choose(all, choiceOf(index, tag, datacenter)));
+    const choice = choiceOf(index, datacenter, tag === undefined ? undefined : (one) => one === tag);
+    const chosen = withoutEqualRecords(choose(all, choice));
     choices.set(key, chosen);
     return chosen;
   }
@@ -93,6 +94,15 @@ export class Names {
 
   isParentOfNodes(name: string): boolean {
     return this.#index().parents.has(name);
+  }
+
+  /** True when a name below this one has instances, as the tag `v1.2` is below `2`. */
+  isParentOfTags(service: string, tag: string | undefined, datacenter: string | undefined): boolean {
+    const { registry } = this.#catalog;
+    if (!registry || tag === undefined) return false;
+    const all = listedUnder(registry, service, this.#catalog.spellingsOf(service));
+    const choice = choiceOf(this.#index(), datacenter, (one) => one.endsWith(`.${tag}`));
+    return choose(all, choice).length > 0;
   }
 
   /** Living members with this IP. */
@@ -143,11 +153,15 @@ export class Names {
   }
 }
 
-function choiceOf({ datacenters, own }: NodeIndex, tag: string | undefined, datacenter: string | undefined): Choice {
+function choiceOf(
+  { datacenters, own }: NodeIndex,
+  datacenter: string | undefined,
+  isTag: ((lowerCase: string) => boolean) | undefined,
+): Choice {
   return {
     isWanted: ({ member, tags }) =>
       (datacenter === undefined || datacenters.get(member) === datacenter) &&
-      (tag === undefined || tags.some((one) => one.toLowerCase() === tag)),
+      (!isTag || tags.some((one) => isTag(one.toLowerCase()))),
     isLocal: own === undefined ? undefined : ({ member }) => datacenters.get(member) === own,
   };
 }

@@ -80,9 +80,7 @@ export class DnsResponder {
     if (asked.kind === 'foreign') return RCODE.refused;
     const result = this.#writeAnswer(query, asked);
     if (result === RCODE.noName && !this.#names.isComplete) return RCODE.failure;
-    const domain = domainOf(query.name);
-    const isOurs = this.#options.domains.includes(domain);
-    if (result !== RCODE.failure && isOurs && !this.#writer.hasAnswer) this.#writeStart(domain, 'authority');
+    if (result !== RCODE.failure && !this.#writer.hasAnswer) this.#writeStart(zoneOf(query.name), 'authority');
     return result;
   }
 
@@ -95,7 +93,8 @@ export class DnsResponder {
       case 'service': {
         const found = this.#names.instances(asked.name, asked.tag, asked.datacenter);
         if (!found) return RCODE.failure;
-        if (found.length === 0) return RCODE.noName;
+        if (found.length === 0)
+          return this.#names.isParentOfTags(asked.name, asked.tag, asked.datacenter) ? RCODE.ok : RCODE.noName;
         if (query.type === TYPE.SRV) this.#writeServices(query, found);
         else this.#writeAddresses(query, found, aliases);
         return RCODE.ok;
@@ -202,15 +201,23 @@ export class DnsResponder {
   #writeDomain({ name, type }: Query): void {
     if (type === TYPE.SOA || type === TYPE.ANY) this.#writeStart(name, 'answer');
     if (type !== TYPE.NS && type !== TYPE.ANY) return;
-    this.#writeName(name, TYPE.NS, `ns.${name}`);
-    this.#writeAddress('additional', `ns.${name}`, parseIp(this.#options.server), TYPE.ANY);
+    const server = `ns.${this.#homeOf(name)}`;
+    this.#writeName(name, TYPE.NS, server);
+    this.#writeAddress('additional', server, parseIp(this.#options.server), TYPE.ANY);
+  }
+
+  /** The domain that names the server of a zone. The reverse zones have no host names of their own. */
+  #homeOf(zone: string): string {
+    const { domains } = this.#options;
+    return domains.includes(zone) ? zone : (domains[0] as string);
   }
 
   /** Writes the SOA record. In an answer without records, it gives the TTL for negative caching. */
-  #writeStart(domain: string, section: Section): void {
+  #writeStart(zone: string, section: Section): void {
     const writer = this.#writer;
     const { ttl } = this.#options;
-    writer.record(section, domain, TYPE.SOA, ttl, () => {
+    const domain = this.#homeOf(zone);
+    writer.record(section, zone, TYPE.SOA, ttl, () => {
       writer.name(`ns.${domain}`);
       writer.name(`hostmaster.${domain}`);
       writer.u32(Math.floor(Date.now() / 1000));
@@ -260,6 +267,11 @@ export class DnsResponder {
 
 function domainOf(name: string): string {
   return name.slice(name.lastIndexOf('.') + 1);
+}
+
+/** The zone of a name that is not foreign. */
+function zoneOf(name: string): string {
+  return name.endsWith('.arpa') ? name.split('.').slice(-2).join('.') : domainOf(name);
 }
 
 /**

@@ -109,9 +109,13 @@ export class DnsServer {
 
   #serve(connection: Socket): void {
     this.#connections.add(connection);
-    connection.once('close', () => this.#connections.delete(connection));
+    // The socket's own timeout would restart with each byte (RFC 7766, section 6.2.3).
+    const idle = setTimeout(() => connection.destroy(), DNS_LIMITS.idleMs);
+    connection.once('close', () => {
+      clearTimeout(idle);
+      this.#connections.delete(connection);
+    });
     connection.on('error', () => connection.destroy());
-    connection.setTimeout(DNS_LIMITS.idleMs, () => connection.destroy());
     let received: Buffer = Buffer.alloc(0);
     const answerAll = (): void => {
       while (received.length >= LENGTH_BYTES) {
@@ -123,6 +127,7 @@ export class DnsServer {
           connection.destroy();
           return;
         }
+        idle.refresh();
         const length = Buffer.alloc(LENGTH_BYTES);
         length.writeUInt16BE(answer.length);
         // Backpressure: stop reading from a client that does not read its answers.

@@ -53,6 +53,17 @@ describe('DNS for services', () => {
     expect(ask(responder, 'green.web.service.hearsay').result).toBe('NXDOMAIN');
   });
 
+  it('the end of a tag with dots exists as a name while the tag has instances', async () => {
+    const { sim, registry, own, responder } = await start();
+    for (const name of ['example.com.web.service.hearsay', 'com.web.service.dc1.hearsay'])
+      expect(ask(responder, name), name).toMatchObject({ found: [], result: 'NOERROR', authority: [SOA] });
+    for (const name of ['ample.com.web.service.hearsay', 'com.db.service.hearsay', 'com.web.service.dc2.hearsay'])
+      expect(ask(responder, name).result, name).toBe('NXDOMAIN');
+    own[1]?.set('critical', 'the disk is full');
+    await sim.untilAsync(() => registry.instances('web').length === 2, 1000);
+    expect(ask(responder, 'com.web.service.hearsay').result).toBe('NXDOMAIN');
+  });
+
   it('SRV gives ports and weights, and the addresses of all targets, also where the name of a member is no host name', async () => {
     const { responder } = await unchanged;
     const { found, more } = ask(responder, 'web.service.hearsay', 'SRV', { udpBytes: 4096 });
@@ -227,8 +238,17 @@ describe('DNS for members', () => {
     expect(ask(responder, '2.0.0.10.in-addr.arpa', 'PTR').found).toEqual([
       '2.0.0.10.in-addr.arpa PTR Web-2.example.com.node.hearsay',
     ]);
-    const other = '8.8.8.8.in-addr.arpa';
-    expect(ask(responder, other, 'PTR')).toMatchObject({ result: 'NXDOMAIN', authority: [] });
+  });
+
+  it.each([
+    ['7.2.0.192', 'in-addr.arpa'],
+    [`${'0.'.repeat(31)}1`, 'ip6.arpa'],
+  ])('an unknown address such as %s gets the SOA of %s', async (address, zone) => {
+    const { responder } = await unchanged;
+    const start = [`${zone} SOA ns.hearsay hostmaster.hearsay 7`];
+    expect(ask(responder, `${address}.${zone}`, 'PTR')).toMatchObject({ result: 'NXDOMAIN', authority: start });
+    expect(ask(responder, zone, 'SOA').found).toEqual(start);
+    expect(ask(responder, zone, 'NS').found).toEqual([`${zone} NS ns.hearsay`]);
   });
 });
 

@@ -3,7 +3,8 @@ import { createSocket } from 'node:dgram';
 import { Resolver } from 'node:dns/promises';
 import { once } from 'node:events';
 import { connect } from 'node:net';
-import { afterEach, describe, expect, it } from 'vitest';
+import { afterEach, describe, expect, it, vi } from 'vitest';
+import { DNS_LIMITS } from '../../../src/agent/dns/limits.ts';
 import { Names } from '../../../src/agent/dns/names.ts';
 import { DnsResponder } from '../../../src/agent/dns/responder.ts';
 import { type Answer, DnsServer } from '../../../src/agent/dns/server.ts';
@@ -98,6 +99,29 @@ describe('the DNS server on sockets', () => {
     expect(await other.toArray()).toHaveLength(1);
     expect(answers).toBeLessThan(questions / 2);
     client.destroy();
+  });
+
+  it('only a complete question keeps a connection open', async () => {
+    const { host, port } = await start();
+    vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
+    const [asking, trickling] = [connect(port, host), connect(port, host)];
+    const askOver = async (client: typeof asking) => {
+      client.write(framed('web.service.hearsay'));
+      await once(client, 'data');
+    };
+    const closed = once(
+      trickling.on('error', () => {}),
+      'close',
+    );
+    await askOver(trickling);
+    for (const byte of framed('web.service.hearsay').subarray(0, 2)) {
+      await new Promise((resolve) => trickling.write(Uint8Array.of(byte), resolve));
+      await askOver(asking);
+      vi.advanceTimersByTime(0.6 * DNS_LIMITS.idleMs);
+    }
+    await closed.catch(() => {});
+    await askOver(asking);
+    expect(answers).toBe(4);
   });
 
   it('a message over TCP that is longer than any question ends the connection', async () => {
