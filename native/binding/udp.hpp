@@ -357,8 +357,8 @@ class UdpSocket : public Handle<UdpSocket> {
         return;
       }
       // libuv stops polling a descriptor that reports an error. On a datagram socket the error is an ICMP refusal or a
-      // temporary fault of the network device, so restart polling. If the descriptor is really broken, the restart
-      // fails.
+      // temporary fault of the network device, so restart polling. A broken descriptor makes the callback's receive call
+      // fail. The restart makes no system call, and fails only if another handle polls the same descriptor.
       state->notify(UV_READABLE | UV_PRIORITIZED);
       if (state->closing) return;
       if (uv_poll_start(state->poll(), state->events, &on_poll) != 0) state->notify(kEventBroken);
@@ -374,6 +374,8 @@ class UdpSocket : public Handle<UdpSocket> {
           function == nullptr || napi_create_uint32(env, bits, &argument) != napi_ok) {
         return;
       }
+      // Without an async context, async hooks do not see this callback as a resource of its own. They can notice that
+      // only with `thread: 'inline'`, and the application's listeners get their own context (outsideRequests()).
       if (napi_make_callback(env, nullptr, receiver, function, 1, &argument, nullptr) != napi_pending_exception) return;
       // The callback has thrown, and there is no JavaScript caller to catch the exception, so report it as uncaught.
       // While a worker is being terminated there is no exception to report.

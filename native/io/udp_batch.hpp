@@ -54,6 +54,9 @@ inline constexpr uint32_t kUdpBatch = 64;
 /// Maximum number of messages that are read from the error queue at a time. Without a limit the loop might never end,
 /// because ICMP messages can arrive as fast as we read them.
 inline constexpr uint32_t kErrorsRead = 1024;
+/// How often a call is made before it counts as failed. Each ICMP message about an earlier datagram sets the socket's
+/// pending error, and the next call of any kind fails with that error instead of doing its work.
+inline constexpr uint32_t kAttempts = 5;
 inline constexpr size_t kUdpSlotBytes = 65536;
 inline constexpr size_t kUdpDescriptorsBytes = kUdpBatch * udp_descriptor::stride;
 
@@ -117,8 +120,8 @@ class UdpSocket {
 
   int fd() const { return fd_; }
 
-  /// Binds to `ip` (4 or 16 bytes) and `port` (0: any). Asks for buffers of `buffer_bytes`, and halves the
-  /// size until the system accepts it.
+  /// Binds to `ip` (4 or 16 bytes) and `port` (0: any). Asks for buffers of `buffer_bytes`, which Linux
+  /// silently caps at net.core.rmem_max and net.core.wmem_max.
   int open(std::span<const uint8_t> ip, uint16_t port, int buffer_bytes) {
     v6_ = ip.size() == 16;
     wildcard_ = std::all_of(ip.begin(), ip.end(), [](uint8_t byte) { return byte == 0; });
@@ -204,8 +207,12 @@ class UdpSocket {
     return true;
   }
 
-  /// Removes the next datagram.
-  void discard() { ::recv(fd_, nullptr, 0, MSG_DONTWAIT); }
+  /// Removes the datagram that peek() has returned.
+  void discard() {
+    for (uint32_t i = 0; i < kAttempts; i++) {
+      if (::recv(fd_, nullptr, 0, MSG_DONTWAIT) >= 0) return;
+    }
+  }
 
   struct Sent {
     /// How many descriptors were processed, starting at descriptor 0. This is fewer than requested when the socket's
@@ -222,7 +229,7 @@ class UdpSocket {
     if (memory.size() < kUdpDescriptorsBytes) return sent;
     count = std::min(count, kUdpBatch);
     Batch batch;
-    bool retried = false;
+    uint32_t failures = 0;
     uint32_t prepared = 0;
     for (; prepared < count; prepared++) {
       if (prepare_send(batch, prepared, UdpDescriptor(memory.data(), prepared), memory)) continue;
@@ -244,19 +251,14 @@ class UdpSocket {
         for (int i = 0; i < done; i++) {
           UdpDescriptor(memory.data(), sent.taken++).set<int32_t>(udp_descriptor::result, 0);
         }
-        retried = false;
+        failures = 0;
         continue;
       }
       const int error = done < 0 ? errno : EIO;
       if (error == EINTR) continue;
       if (error == EAGAIN || error == EWOULDBLOCK) break;
-      // Retry once. The first failure may report the ICMP refusal of an earlier datagram, which was still pending on
-      // the socket. Only a second failure is caused by this datagram.
-      if (!retried) {
-        retried = true;
-        continue;
-      }
-      retried = false;
+      if (++failures < kAttempts) continue;
+      failures = 0;
       give_up(first, error, sent);
     }
     return sent;
@@ -341,12 +343,11 @@ class UdpSocket {
 
   /// Sets the size of a socket buffer. `name` is the ordinary socket option for this, which the system caps. `force` is
   /// its variant without the cap, which works only in a privileged process. A socket that serves many nodes (bytes >
-  /// kNodeBufferBytes) needs more than the cap allows, so for such a socket `force` is tried first.
+  /// kNodeBufferBytes) needs more than the cap allows, so for such a socket `force` is tried first. Below 64 KiB, the
+  /// system's default stays.
   void grow_buffer(int name, int force, int bytes) {
     if (bytes > kNodeBufferBytes && ::setsockopt(fd_, SOL_SOCKET, force, &bytes, sizeof bytes) == 0) return;
-    for (; bytes >= 65536; bytes /= 2) {
-      if (::setsockopt(fd_, SOL_SOCKET, name, &bytes, sizeof bytes) == 0) return;
-    }
+    if (bytes >= 65536) set_option(SOL_SOCKET, name, bytes);
   }
 
   socklen_t fill_address(sockaddr_storage& out, const uint8_t* ip, size_t ip_length, uint16_t port) const {
@@ -407,7 +408,9 @@ class UdpSocket {
 
   static void give_up(UdpDescriptor descriptor, int error, Sent& sent) {
     descriptor.set<int32_t>(udp_descriptor::result, -error);
-    descriptor.set<uint8_t>(udp_descriptor::flags, is_unreachable(error) ? udp_descriptor::flag_unreachable : 0);
+    // A refusal always concerns an earlier datagram, whose destination errors() reports.
+    const bool unreachable = is_unreachable(error) && error != ECONNREFUSED;
+    descriptor.set<uint8_t>(udp_descriptor::flags, unreachable ? udp_descriptor::flag_unreachable : 0);
     sent.taken++;
     sent.failed++;
   }

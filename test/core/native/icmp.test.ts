@@ -23,3 +23,13 @@ test.runIf(canRun)('ICMP messages of every kind do not disturb a node', LONG, ()
   });
   expect(child).toMatchObject({ status: 0, stdout: '100 messages\n', stderr: '' });
 });
+
+test.runIf(canRun)('the refusals of earlier datagrams neither lose nor repeat one, and accuse nobody', LONG, () => {
+  const program = join(testFolder(), 'pending_errors');
+  const built = spawnSync(compiler, ['-std=c++20', '-o', program, repoPath('native/test/pending_errors.cpp')]);
+  expect(String(built.stderr)).toBe('');
+  expect(spawnSync(program, { encoding: 'utf8', timeout: 60_000 })).toMatchObject({
+    status: 0,
+    stdout: 'after 2 refusals: sent\nafter 1000 refusals: dropped\nafter discard(): gone\n',
+  });
+});
