@@ -1,4 +1,6 @@
 import { AsyncResource } from 'node:async_hooks';
+import { setImmediate } from 'node:timers';
+import { scheduler } from 'node:timers/promises';
 import type { Clock } from '../../core/util/clock.ts';
 
 /** The async context in which this module was loaded, which belongs to none of the application's requests. */
@@ -33,8 +35,12 @@ export function systemClock(unref: boolean, hasRequests = true): Clock {
   };
 }
 
-// Keep a reference to the original setImmediate, so that hearsay keeps working when a test installs fake timers later.
-const { setImmediate: realImmediate } = globalThis;
+/**
+ * hearsay keeps working under a test's fake timers. Jest replaces only the global function. Vitest, Sinon and node:test
+ * also replace that of node:timers. If they have done so before this import, the slower scheduler.yield() is still real.
+ */
+const realImmediate: (run: () => void) => unknown =
+  setImmediate.name === 'setImmediate' ? setImmediate : (run) => scheduler.yield().then(run);
 
 /** Calls `run` in the next turn of the event loop, after all promises that can settle have settled. */
 export function atNextTurn(run: () => void): void {

@@ -37,3 +37,14 @@ test('a trace of OpenTelemetry continues at the owner of an actor, and in the ca
   const path = 'carts.add caller > carts.add owner > stock.ask caller > stock.ask owner > query';
   expect([await program.exit, program.output]).toEqual([0, `first > ${path}\nsecond > ${path}\n`]);
 }, 120_000);
+
+test("the simulator runs with Jest's fakeTimers.enableGlobally", async () => {
+  const fakeTimers = { enableGlobally: true };
+  const config = { testRegex: 'fake-timers.cjs', transform: {}, cache: false, testTimeout: 60_000, fakeTimers };
+  const jest = project.start(process.execPath, [
+    project.require.resolve('jest/bin/jest'),
+    '-c',
+    JSON.stringify(config),
+  ]);
+  expect([await jest.exit, jest.output]).toEqual([0, expect.stringContaining('1 passed')]);
+}, 120_000);
