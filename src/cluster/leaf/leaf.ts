@@ -20,6 +20,7 @@ import type { Message } from '../events/events.ts';
 import { type LogLevel, type PartialLogger, warn } from '../events/logger.ts';
 import type { Answers } from '../features/calls/requests.ts';
 import { failureWarner, lateCall } from '../features/shutdown/late-calls.ts';
+import { untilAborted } from '../features/topics/publish-signal.ts';
 import {
   type FlushOptions,
   flushSignal,
@@ -290,11 +291,11 @@ export class Leaf extends EventEmitter<LeafEventMap> implements AsyncDisposable 
   ): Promise<void> {
     topicArgument(topic);
     const bytes = messageArgument('publish', form === 'json' ? jsonText(data) : data);
-    const { self = true, confirm } = publishOptions(options);
+    const { self = true, confirm, signal } = publishOptions(options);
     if (this.#stopping) throw stopped();
     const sent = confirm ? this.#publisher.publishConfirmed(topic, bytes) : this.#publisher.publish(topic, bytes);
     if (self) this.#subscriber.deliver(this.name, topic, bytes.slice());
-    await sent;
+    await (signal ? untilAborted(this.#subscriber.subscriptions.signals, signal, sent) : sent);
   }
 
   /**

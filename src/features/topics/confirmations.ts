@@ -24,6 +24,9 @@ interface Confirmation {
   end(): void;
 }
 
+/** Gets a function that lists the members that have not confirmed the message so far. */
+export type OnWait = (lacking: () => string[]) => void;
+
 /** The messages that were published with `confirm`. Each waits only for the outlets that it was given to. */
 export class Confirmations {
   /** The last batch that the outlets have. An outlet's progress says nothing about a later one. */
@@ -42,9 +45,12 @@ export class Confirmations {
   }
 
   /** Resolves with the members that may lack this message of the batch `serial`. */
-  wait(receivers: ReadonlySet<Receiver>, topic: string, serial: number): Promise<readonly string[]> {
+  wait(receivers: ReadonlySet<Receiver>, topic: string, serial: number, onWait?: OnWait): Promise<readonly string[]> {
     return new Promise((resolve) => {
       const lost = new Set<Receiver>();
+      const lacks = (one: Receiver): boolean =>
+        lost.has(one) || serial > Math.min(this.distributed, one.firstUnconfirmed - 1);
+      onWait?.(() => [...receivers].filter(lacks).map(({ member }) => member));
       const cancel = afterSilence(this.#clock, CONFIRMATION_MS, () => this.#giveUp(serial));
       const end = (): void => {
         cancel();

@@ -71,7 +71,7 @@ export function messagesLost(members: readonly string[]): HearsayError {
   return Object.assign(new HearsayError('ERR_MESSAGES_LOST', message), { members });
 }
 
-export function flushAborted({ reason }: AbortSignal, members: readonly string[]): HearsayError {
-  const message = `flush: aborted${members.length > 0 ? ` without a confirmation from ${listNames(members)}` : ''}`;
+export function flushAborted({ reason }: AbortSignal, members: readonly string[], call = 'flush'): HearsayError {
+  const message = `${call}: aborted${members.length > 0 ? ` without a confirmation from ${listNames(members)}` : ''}`;
   return Object.assign(new HearsayError('ERR_ABORTED', message, { cause: reason }), { members });
 }

@@ -1,7 +1,7 @@
 import { within } from '../../core/util/deadline.ts';
 import { HearsayError } from '../../core/util/errors.ts';
 import { SharedBudget } from '../../core/util/shared-budget.ts';
-import { Confirmations } from './confirmations.ts';
+import { Confirmations, type OnWait } from './confirmations.ts';
 import { Flushes } from './flushes.ts';
 import type { GapNotices } from './notices.ts';
 import { LocalOutlet, type Outlet } from './outlet.ts';
@@ -120,7 +120,13 @@ export class Publisher implements RemoteHost {
   }
 
   /** Like publish(), but resolves with the members that may lack the message, once all others have confirmed it. */
-  publishConfirmed(topic: string, data: Uint8Array, isForSelf: boolean, leaf?: string): Promise<readonly string[]> {
+  publishConfirmed(
+    topic: string,
+    data: Uint8Array,
+    isForSelf: boolean,
+    leaf?: string,
+    onWait?: OnWait,
+  ): Promise<readonly string[]> {
     let lost: Promise<readonly string[]> | undefined;
     const sent = this.publish(topic, data, isForSelf, leaf, (subscribers) => {
       const unrouted = [...this.#takingEverything].filter(
@@ -129,7 +135,7 @@ export class Publisher implements RemoteHost {
       const receivers = new Set([...subscribers, ...unrouted, ...(isForSelf ? [this.#local] : [])]);
       if (receivers.size === 0) return;
       this.wantedSerial = this.serial;
-      lost = this.port.clock.during(this.confirmations.wait(receivers, topic, this.serial));
+      lost = this.port.clock.during(this.confirmations.wait(receivers, topic, this.serial, onWait));
     });
     return lost ?? sent.then(() => []);
   }

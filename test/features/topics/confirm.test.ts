@@ -67,6 +67,30 @@ it.each([0, 2000])(
   },
 );
 
+it('a signal ends the wait for a paused subscriber, which still gets the message', async () => {
+  const { sim, publisher, heard } = await linked();
+  sim.pause('n1', 2000);
+  const controller = new AbortController();
+  const options = { confirm: true, signal: controller.signal };
+  const waiting = outcome(publisher.publish('t', stamped(sim, 1), options));
+  const { nowMs } = sim;
+  await publisher.publish('other', stamped(sim, 2), options);
+  expect(sim.nowMs - nowMs).toBeLessThan(100);
+  await sim.runAsync(100);
+  controller.abort();
+  expect([await waiting, sim.nowMs - nowMs < 300]).toEqual(['ERR_ABORTED n1', true]);
+  await sim.runAsync(5000);
+  expect(heard.map(({ ids }) => ids)).toEqual([[0, 1], [0, 1], [2]]);
+});
+
+it('the loss of a message whose wait was aborted is reported only by flush()', async () => {
+  const { sim, publisher } = await linked();
+  sim.crash('n1');
+  const sent = publisher.publish('t', stamped(sim, 1), { confirm: true, signal: AbortSignal.abort() });
+  await expect(sent).rejects.toMatchObject({ code: 'ERR_ABORTED' });
+  expect(await outcome(publisher.flush())).toBe('ERR_MESSAGES_LOST n1');
+});
+
 it('a confirmation neither reports an earlier loss nor hides it from flush()', async () => {
   const { sim, publisher } = await linked();
   sim.crash('n1', { closeSockets: true });

@@ -10,7 +10,7 @@ import { STATUS } from '../../../core/wire/constants.ts';
 import { MESSAGE_BYTES_MAX } from '../../../features/layers/broadcast/part.ts';
 import { callLayer } from '../../../features/layers/call.ts';
 import { REQUEST_KIND } from '../../../features/layers/messages/requests.ts';
-import { assertConfirmed, tooManyConfirmations } from '../../../features/topics/confirmations.ts';
+import { assertConfirmed, type OnWait, tooManyConfirmations } from '../../../features/topics/confirmations.ts';
 import { flushAborted, messagesLost } from '../../../features/topics/flushes.ts';
 import { GapNotices } from '../../../features/topics/notices.ts';
 import { Outages } from '../../../features/topics/outages.ts';
@@ -25,6 +25,7 @@ import type { MemberCalls } from '../calls/member-calls.ts';
 import type { MapWarning } from '../maps/map-warnings.ts';
 import type { RunningCalls } from '../shutdown/running-calls.ts';
 import { LeafFeeds } from './leaf-feeds.ts';
+import { untilAborted } from './publish-signal.ts';
 import { TopicCounters } from './topic-counters.ts';
 import { type PublishOptions, publishOptions, type Subscription, Subscriptions } from './topics.ts';
 
@@ -119,7 +120,8 @@ export class PubSub implements TopicsPort {
     const data = dataArgument('data', message);
     let isForSelf = true;
     if (options !== undefined) {
-      const { self = true, confirm } = publishOptions(options);
+      const { self = true, confirm, signal } = publishOptions(options);
+      if (signal) return this.#publishUntil(signal, topic, data, self, confirm);
       if (confirm) return this.publishConfirmed(topic, data, self, leaf).then(assertConfirmed);
       isForSelf = self;
     }
@@ -133,12 +135,29 @@ export class PubSub implements TopicsPort {
     return sent;
   }
 
+  #publishUntil(signal: AbortSignal, topic: string, data: Uint8Array, self: boolean, confirm = false): Promise<void> {
+    let lacking: (() => string[]) | undefined;
+    const onWait: OnWait = (list) => {
+      lacking = list;
+    };
+    const sent = confirm
+      ? this.publishConfirmed(topic, data, self, undefined, onWait).then(assertConfirmed)
+      : this.publish(topic, data, { self });
+    return untilAborted(this.subscriptions.signals, signal, sent, lacking);
+  }
+
   /** Resolves with the members that may lack the message. Throws when it is not published. */
-  publishConfirmed(topic: string, data: Uint8Array, self: boolean, leaf?: string): Promise<readonly string[]> {
+  publishConfirmed(
+    topic: string,
+    data: Uint8Array,
+    self: boolean,
+    leaf?: string,
+    onWait?: OnWait,
+  ): Promise<readonly string[]> {
     const publisher = this.#publisherFor(data);
     if (publisher.confirmations.isFull) throw tooManyConfirmations();
     const isForSelf = self && this.subscriptions.index.match(topic).length > 0;
-    const lost = publisher.publishConfirmed(topic, data, isForSelf, leaf);
+    const lost = publisher.publishConfirmed(topic, data, isForSelf, leaf, onWait);
     this.#feeds?.offer(leaf ?? this.name, topic, data);
     this.counters.sent(topic);
     return lost;

@@ -1,6 +1,9 @@
 import { whenAborted } from '../../../core/util/deadline.ts';
 
-/** Ends subscriptions when their signals abort. A signal gets one listener, because Node warns of more than ten. */
+/**
+ * Ends subscriptions, and the waits of publish(), when their signals abort. A signal gets one listener, because Node
+ * warns of more than ten.
+ */
 export class SubscriptionSignals {
   readonly #bySignal = new Map<AbortSignal, { readonly ends: Set<() => void>; readonly forget: () => void }>();
 

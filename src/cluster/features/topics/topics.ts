@@ -82,6 +82,8 @@ export interface PublishOptions {
    * with ERR_MESSAGES_LOST, whose `members` may lack it. Default false.
    */
   readonly confirm?: boolean | undefined;
+  /** Ends the wait with ERR_ABORTED. The message is still sent. */
+  readonly signal?: AbortSignal | undefined;
 }
 
 /** Options of `flush()`. */
@@ -109,7 +111,7 @@ export interface SubscriptionsPort {
   warn(code: WarningCode, fields: object, message: string): void;
 }
 
-const PUBLISH_FORMS = { self: BOOLEAN, confirm: BOOLEAN };
+const PUBLISH_FORMS = { self: BOOLEAN, confirm: BOOLEAN, signal: AS_IS };
 const FORMS = { prefix: BOOLEAN, onGap: AS_IS, signal: AS_IS };
 const NO_OPTIONS: PublishOptions = {};
 /** The minimum time between two warnings of messages that are no JSON, ms. */
@@ -291,5 +293,6 @@ export function publishOptions(options: PublishOptions | undefined): PublishOpti
   const given = optionsArgument(options, PUBLISH_FORMS);
   booleanArgument('self', given.self, true);
   booleanArgument('confirm', given.confirm, false);
+  signalArgument('signal', given.signal);
   return given as PublishOptions;
 }

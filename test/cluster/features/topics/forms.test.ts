@@ -86,6 +86,29 @@ describe.each(['member', 'leaf'])('a %s', (role) => {
     expect(listeners()).toEqual([0, 0]);
   });
 
+  test.each([true, false])('ends the wait of publish() with a signal and still sends, confirm: %s', async (confirm) => {
+    const { node, other } = await startLogged();
+    const heard = [];
+    other.subscribeJson('t', ({ data }) => heard.push(data));
+    await other.subscribed();
+    const controller = new AbortController();
+    const options = { confirm, signal: controller.signal };
+    const listeners = () => getEventListeners(controller.signal, 'abort').length;
+    const many = Promise.all(range(20).map((i) => node.publishJson('t', i, options)));
+    expect(listeners()).toBe(1);
+    await many;
+    expect(listeners()).toBe(0);
+    const waiting = node.publish('t', '20', options);
+    controller.abort('enough');
+    const aborted = { code: 'ERR_ABORTED', cause: 'enough', members: expect.any(Array) };
+    await expect(waiting).rejects.toMatchObject(aborted);
+    await expect(node.publishJson('t', 21, options)).rejects.toMatchObject(aborted);
+    await expect(node.publishJson('t', 22, { signal: controller })).rejects.toMatchObject(INVALID);
+    await node.flush();
+    await expect.poll(() => heard, POLL).toEqual(range(22));
+    expect(listeners()).toBe(0);
+  });
+
   test('warns once that * and > are no wildcards, and still matches them as text', async () => {
     const { node, other, warnings } = await startLogged();
     const heard = [];
