@@ -142,13 +142,25 @@ test('a write reaches a slow listener once', async () => {
   expect(runs).toEqual(['job']);
 });
 
-test('when a write returns, every program has it', async () => {
+test.each([3, 9])('when a write returns, all %d programs have it', async (count) => {
+  const name = `copied${count}`;
   // Without gossip, only the agent's copies bring the value in time.
-  const all = await Promise.all([0, 1, 2].map(() => deploy('copied', { gossipFanout: 0 })));
-  await put('copied', 'k', '0');
+  const all = await Promise.all(Array.from({ length: count }, () => deploy(name, { gossipFanout: 0 })));
+  await put(name, 'k', '0');
   for (const { map } of all) await expect.poll(() => map.exchange('one'), HANG).toMatchObject({ isComplete: true });
   for (let i = 1; i <= 10; i++) {
-    await put('copied', 'k', `${i}`);
-    expect(all.map(({ map }) => map.getJson('k'))).toEqual([i, i, i]);
+    await put(name, 'k', `${i}`);
+    expect(all.map(({ map }) => map.getJson('k'))).toEqual(all.map(() => i));
   }
+});
+
+test('a confirmed value is at all of nine programs, and survives their crash', async () => {
+  const all = await Promise.all(Array.from({ length: 9 }, () => deploy('nine')));
+  await put('nine', 'k', '0');
+  for (const { map } of all) await expect.poll(() => map.exchange('one'), HANG).toMatchObject({ isComplete: true });
+  await put('nine', 'k', '1');
+  expect(all.map(({ map }) => map.getJson('k'))).toEqual(all.map(() => 1));
+  await Promise.all(all.map(({ cluster }) => cluster.stop()));
+  const { map } = await deploy('nine');
+  await expect.poll(() => map.getJson('k'), HANG).toBe(1);
 });

@@ -16,6 +16,8 @@ const OPENED_MAX = 16;
 const OWN_MAPS = [KV_MAP, 'hearsay.services', 'hearsay.shards'];
 /** If the other members are slow, a request goes on after this time with the records that have arrived so far, ms. */
 const SYNC_MS = 2000;
+/** Up to this many holders each get a copy of a write, which is much faster than waiting for it to spread. */
+const COPIES_MAX = 32;
 
 /** Returns this member's replica of a map. A new one gets the options of a member that holds the map, if any does. */
 export async function replicate(cluster: Cluster, name: string, mayCreate: boolean): Promise<ClusterMap> {
@@ -45,7 +47,7 @@ export function keeperOf(cluster: Cluster): (write: MapRequest & { key: string }
     if (value && !(kept && bytesEqual(kept, value)))
       await Promise.race([standby.follow(), sleep(SYNC_MS, undefined, { ref: false })]);
     const map = cluster.map(name);
-    if (!copies.has(map)) copies.set(map, new WriteCopies(cluster, map));
+    if (!copies.has(map)) copies.set(map, new WriteCopies(cluster, map, COPIES_MAX));
     await copies.get(map)?.make();
   };
 }

@@ -23,6 +23,8 @@ const LIMITS = { records: 100_000, totalBytes: 64 << 20, valueBytes: VALUE_BYTES
 const WIDE_FLAGS = 0.5;
 /** How long the first request waits for the keys of the other members, ms. */
 const FIRST_MS = 2000;
+/** Up to this many other agents each get a copy of a write. All of them may write at once, so more would cost too much. */
+const COPIES_MAX = 8;
 
 export interface KvEntry {
   readonly key: string;
@@ -76,7 +78,7 @@ export class KvStore {
   async #open(keep: ((map: ClusterMap) => KvFiles) | undefined): Promise<ClusterMap> {
     const map = this.#cluster.map(KV_MAP, { limits: LIMITS });
     this.#files = keep?.(map);
-    this.#copy = new WriteCopies(this.#cluster, map);
+    this.#copy = new WriteCopies(this.#cluster, map, COPIES_MAX);
     map.on('change', ({ space, key }) => {
       if (space === 'shared') for (const follower of this.#followers) follower(key);
     });

@@ -9,10 +9,8 @@ const COPY_MS = 500;
 const ROUNDS = 3;
 /** Pause before a busy member is asked again. */
 const BUSY_PAUSE = { firstMs: 10, maxMs: 100 };
-/** If the map has at most this many other members, each gets a copy. With more members, that would cost too much. */
-const ALL_MAX = 8;
 /**
- * If the map has more than ALL_MAX other members, only one of them gets a direct copy. A write then waits this long
+ * If the map has more than `allMax` other members, only one of them gets a direct copy. A write then waits this long
  * before it is acknowledged, ms. Without packet loss, normal replication reaches the rest within this time.
  */
 const SPREAD_MS = 400;
@@ -25,6 +23,7 @@ const SPREAD_MS = 400;
 export class WriteCopies {
   readonly #cluster: Cluster;
   readonly #map: ClusterMap;
+  readonly #allMax: number;
   /**
    * Members that have not received a copy within COPY_MS. Later writes skip such a member until the overdue exchange
    * with it has ended.
@@ -37,7 +36,9 @@ export class WriteCopies {
   #last: Promise<boolean> = Promise.resolve(true);
   #queued: Promise<boolean> | undefined;
 
-  constructor(cluster: Cluster, map: ClusterMap) {
+  /** If the map has at most `allMax` other members, each gets a copy. */
+  constructor(cluster: Cluster, map: ClusterMap, allMax: number) {
+    this.#allMax = allMax;
     this.#cluster = cluster;
     this.#map = map;
   }
@@ -51,7 +52,7 @@ export class WriteCopies {
       this.#queued = this.#last.then(() => this.#copy());
       this.#last = this.#queued;
     }
-    const [isCopied] = await Promise.all([this.#last, this.#map.peers.length > ALL_MAX && sleep(SPREAD_MS)]);
+    const [isCopied] = await Promise.all([this.#last, this.#map.peers.length > this.#allMax && sleep(SPREAD_MS)]);
     return isCopied;
   }
 
@@ -75,7 +76,7 @@ export class WriteCopies {
     const answering = peers.filter((name) => !this.#late.has(name));
     // If all members are in #late, try them anyway. One may have recovered although its old exchange has not ended yet.
     const left = answering.length > 0 ? answering : [...peers];
-    if (peers.length <= ALL_MAX) return left;
+    if (peers.length <= this.#allMax) return left;
     const zoneOf = (name: string): string | undefined => {
       const member = this.#cluster.member(name);
       return member && zoneNameOf(member);
