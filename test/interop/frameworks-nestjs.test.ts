@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
-import { promisify } from 'node:util';
+import { promisify, stripVTControlCharacters } from 'node:util';
 import { Cluster } from 'hearsay';
 import { expect, onTestFinished, test } from 'vitest';
 import { ROOT, readText, repoPath } from '../helpers/files.ts';
@@ -38,6 +38,9 @@ test('a mutation at one NestJS process reaches a GraphQL subscription at another
     let output = '';
     for (const stream of [child.stdout, child.stderr]) stream.on('data', (chunk) => (output += chunk));
     await expect.poll(() => output, POLL).toMatch(/cluster started.*successfully started/s);
+    // Each call of the logger is one entry on one line, with its text before its fields.
+    const entries = stripVTControlCharacters(output).match(/(?<=\[hearsay\] ).*/g);
+    expect(entries?.filter((entry) => !/^\w.* \{.*\}$/.test(entry))).toEqual([]);
     const post = (text: string) =>
       fetch(`http://127.0.0.1:${port}/graphql`, {
         method: 'POST',
