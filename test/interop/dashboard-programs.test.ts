@@ -65,5 +65,18 @@ test('an operator sees topics, failing calls, lost actors, backends and warnings
   await page.getByRole('heading', { name: /carts has lost state/ }).waitFor();
   await page.screenshot({ path: `${PICTURES}/actors.png` });
   expect(await (await fetch(`${url}/metrics`)).text()).toContain('\nhearsay_shard_state_lost{name="carts"} 1\n');
+
+  clearInterval(work);
+  await page.getByRole('link', { name: 'Members' }).click();
+  await page.locator('h1 .warn', { hasText: 'Shards work again, but carts has lost state.' }).waitFor();
+  await page.getByRole('button', { name: /^carts has lost state/ }).waitFor();
+
+  a.map('flags').set('beta', 'on');
+  await page.getByRole('link', { name: 'Data' }).click();
+  await page
+    .getByRole('row', { name: /^flags at other members/ })
+    .getByRole('button')
+    .click();
+  await page.getByRole('row', { name: /^beta on/ }).waitFor();
   expect([...(await accessibilityComplaints(page)), ...complaints]).toEqual([]);
 });

@@ -102,9 +102,9 @@ export interface Summary {
   readonly downServices?: { readonly count: number; readonly names: readonly string[] };
   /**
    * The problems with shards, such as unavailable shards or discarded state: their number, and the texts of the first
-   * 16. Undefined when there is none.
+   * 16. `arePast` is present when all shards work again, and only lost state remains. Undefined when there is none.
    */
-  readonly shardProblems?: { readonly count: number; readonly texts: readonly string[] };
+  readonly shardProblems?: { readonly count: number; readonly texts: readonly string[]; readonly arePast?: true };
   /** Undefined until the current members have been asked. They are asked only while a viewer is connected. */
   readonly agreement?: Agreement;
 }

@@ -94,12 +94,14 @@ export function ownerless({ unavailable, hosts }: ShardsSummary): number {
   return unavailable - inHandoff.size;
 }
 
-/**
- * Lists the problems of a set of shards. Any problem turns the dashboard's headline red, and makes `hearsay shards`
- * exit with 1.
- */
+/** Lists the problems of a set of shards. Any problem is in the dashboard's headline, and makes `hearsay shards` exit with 1. */
 export function problemsOf(summary: ShardsSummary): string[] {
-  const { name, isSingleton, losses } = summary;
+  return [...currentProblemsOf(summary), ...(summary.losses ? [`${summary.name} has lost state`] : [])];
+}
+
+/** The problems that go on, unlike a loss of state. They turn the headline red. */
+export function currentProblemsOf(summary: ShardsSummary): string[] {
+  const { name, isSingleton } = summary;
   const unavailable = ownerless(summary);
   const lack = isSingleton ? 'no owner' : `${shardCount(unavailable)} unavailable`;
   const { length } = storeErrorsOf(summary);
@@ -108,7 +110,6 @@ export function problemsOf(summary: ShardsSummary): string[] {
     ...(unavailable > 0 ? [`${name} has ${lack}`] : []),
     ...(alarmProblemsOf(summary).length > 0 ? [`${name} has failing or overdue alarms`] : []),
     ...(hasFailingCalls(summary) ? [`${name} fails ${errorPercent(summary)} % of its calls`] : []),
-    ...(losses ? [`${name} has lost state`] : []),
   ];
 }
 

@@ -20,7 +20,7 @@ import type {
   Summary,
   Suspicion,
 } from './messages.ts';
-import { problemsOf } from './shard-words.ts';
+import { currentProblemsOf, problemsOf } from './shard-words.ts';
 import { beginningOf, instanceText } from './text.ts';
 
 export const LIVE_PATH = '/v1/hearsay/live';
@@ -309,7 +309,9 @@ export class View implements Channel {
     const columns = this.#columns;
     const blocked = columns.count('b');
     const { down } = this.#agent.catalog.health;
-    const problems = this.#agent.shards.all.flatMap((status) => problemsOf(this.#agent.programs.withActivity(status)));
+    const shards = this.#agent.shards.all.map((status) => this.#agent.programs.withActivity(status));
+    const problems = shards.flatMap(problemsOf);
+    const past = shards.every((one) => currentProblemsOf(one).length === 0) && ({ arePast: true } as const);
     return {
       alive: columns.count('a') + blocked,
       suspected: columns.count('s'),
@@ -320,7 +322,9 @@ export class View implements Channel {
       ...(!this.#agent.catalog.registry && { isJoining: true }),
       ...(this.#lostZones.size > 0 && { lostZones: [...this.#lostZones].sort() }),
       ...(down.length > 0 && { downServices: { count: down.length, names: down.slice(0, NAMED_MAX) } }),
-      ...(problems.length > 0 && { shardProblems: { count: problems.length, texts: problems.slice(0, NAMED_MAX) } }),
+      ...(problems.length > 0 && {
+        shardProblems: { count: problems.length, texts: problems.slice(0, NAMED_MAX), ...past },
+      }),
       ...this.#describeAgreement(),
     };
   }

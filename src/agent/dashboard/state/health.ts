@@ -36,6 +36,11 @@ interface Condition {
 
 const total = ({ alive, suspected, failed }: Counts): number => alive + suspected + failed;
 
+function shardSentence({ count, texts, arePast }: NonNullable<Health['shardProblems']>): string {
+  if (count <= 2) return `${texts.join(', and ')}.`;
+  return arePast ? `${num(count)} sets of shards have lost state.` : `Shards have ${num(count)} problems.`;
+}
+
 /** The problems that the headline can report, the most urgent first. A cluster with none of them is healthy. */
 const CONDITIONS: readonly Condition[] = [
   {
@@ -44,12 +49,7 @@ const CONDITIONS: readonly Condition[] = [
       down &&
       `${down.count > 2 ? many(down.count, 'service') : down.names.join(' and ')} ${down.count === 1 ? 'has' : 'have'} no passing instance.`,
   },
-  {
-    tone: 'bad',
-    test: ({ shardProblems: problems }) =>
-      problems &&
-      (problems.count > 2 ? `Shards have ${num(problems.count)} problems.` : `${problems.texts.join(', and ')}.`),
-  },
+  { tone: 'bad', test: ({ shardProblems: problems }) => problems && !problems.arePast && shardSentence(problems) },
   { tone: 'warn', test: ({ leftAgent }) => leftAgent && `${leftAgent} has left the cluster.` },
   {
     tone: 'bad',
@@ -68,6 +68,10 @@ const CONDITIONS: readonly Condition[] = [
     tone: 'warn',
     hasOthers: true,
     test: ({ lostZones }) => lostZones && `Nobody here reaches ${lostZones.join(', ')}.`,
+  },
+  {
+    tone: 'warn',
+    test: ({ shardProblems: problems }) => problems?.arePast && `Shards work again, but ${shardSentence(problems)}`,
   },
 ];
 

@@ -4,12 +4,17 @@ import { useSpace } from '../field/space.ts';
 import { palette } from '../scheme.ts';
 import type { Picture } from '../state/picture.ts';
 import { num } from '../text.ts';
+import { placeLabels } from './label-places.ts';
 
 const SIDE = 40;
 const ABOVE = 40;
 const BELOW = 44;
 /** Up to this many members, each dot is labelled with its name. */
 const NAMED_MAX = 12;
+const LABEL_HEIGHT = 16;
+const DOT_SIZE = 12;
+/** The height of the scale at the bottom. */
+const SCALE_HEIGHT = 28;
 
 interface MapProps {
   readonly picture: Picture;
@@ -103,16 +108,7 @@ export function DistanceMap({ picture, places, pair, choose }: MapProps) {
       context.stroke();
     });
 
-    context.fillStyle = colours.ink;
-    context.font = `600 14px ${font}`;
-    context.textAlign = 'center';
-    for (const [zone, at] of zonesOn(map, places, members.zones)) context.fillText(zone, at.x, at.y - 10);
-    if (places.id.length <= NAMED_MAX) {
-      context.font = `12px ${font}`;
-      places.id.forEach((id, i) => {
-        context.fillText(members.names[id] ?? '', map.x[i] ?? 0, (map.y[i] ?? 0) + 20);
-      });
-    }
+    drawNames(context, map, places, members, font);
 
     const chosen = pair.map((id) => places.id.indexOf(id)).filter((i) => i >= 0);
     context.strokeStyle = colours.ink;
@@ -153,6 +149,57 @@ export function DistanceMap({ picture, places, pair, choose }: MapProps) {
       )}
     </div>
   );
+}
+
+/** Writes the names of the zones, and of the members if they are few. A line leads to a name that had to move. */
+function drawNames(
+  context: CanvasRenderingContext2D,
+  map: Projection,
+  places: Network['places'],
+  members: Picture['members'],
+  family: string,
+): void {
+  const named = places.id.length <= NAMED_MAX ? places.id : [];
+  const dots = named.map((id, i) => ({ id, x: map.x[i] ?? 0, y: map.y[i] ?? 0, width: DOT_SIZE, height: DOT_SIZE }));
+  const label = (text: string, font: string, at: { readonly x: number; readonly y: number }, down: number) => {
+    context.font = font;
+    return {
+      text,
+      font,
+      at,
+      x: at.x,
+      y: at.y + down,
+      width: context.measureText(text).width + 6,
+      height: LABEL_HEIGHT,
+    };
+  };
+  const labels = [
+    ...[...zonesOn(map, places, members.zones)].map(([zone, at]) =>
+      label(zone, `600 14px ${family}`, at, -LABEL_HEIGHT),
+    ),
+    ...dots.map((dot) => label(members.names[dot.id] ?? '', `12px ${family}`, dot, LABEL_HEIGHT)),
+  ];
+  const boxes = placeLabels(labels, dots, { width: map.width, height: map.height - SCALE_HEIGHT });
+  const placed = labels.flatMap((wanted, i) => (boxes[i] ? { wanted, box: boxes[i] } : []));
+  const colours = palette.value;
+  context.lineWidth = 1;
+  context.strokeStyle = colours.left;
+  context.beginPath();
+  for (const { wanted, box } of placed) {
+    if (box.y === wanted.y) continue;
+    context.moveTo(wanted.at.x, wanted.at.y);
+    context.lineTo(box.x, box.y);
+  }
+  context.stroke();
+  context.textAlign = 'center';
+  context.textBaseline = 'middle';
+  context.fillStyle = colours.ink;
+  for (const { wanted, box } of placed) {
+    context.font = wanted.font;
+    if (dots.length > 0)
+      context.clearRect(box.x - box.width / 2, box.y - box.height / 2 + 1, box.width, box.height - 2);
+    context.fillText(wanted.text, box.x, box.y);
+  }
 }
 
 /** A round length for the scale: 1, 2, 5, 10, 20, 50 ms and so on. */

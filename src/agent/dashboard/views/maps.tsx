@@ -42,22 +42,8 @@ export function MapsView({ picture }: { readonly picture: Picture }) {
         <OpenMap agent={picture.agent.name} open={open} />
       </div>
       {trouble.value && <p class="warn">{trouble.value}</p>}
-      {others.length > 0 && (
-        <p>
-          Other members have{' '}
-          {others.map((name, i) => (
-            <span key={name}>
-              {i > 0 && ', '}
-              <button type="button" class="link" onClick={() => open(name)}>
-                <b>{name}</b>
-              </button>
-            </span>
-          ))}
-          . <span class="soft">Open one, and {picture.agent.name} gets a copy of it.</span>
-        </p>
-      )}
       <Part what="The list of maps" answer={maps}>
-        {(all) => (all.length > 0 ? <Maps maps={all} /> : <Empty />)}
+        {(all) => (all.length + others.length > 0 ? <Maps maps={all} others={others} fetch={open} /> : <Empty />)}
       </Part>
     </>
   );
@@ -104,11 +90,20 @@ function Empty() {
   );
 }
 
+interface MapsProps {
+  readonly maps: readonly MapSummary[];
+  /** The maps that only other members hold. */
+  readonly others: readonly string[];
+  fetch(name: string): Promise<void>;
+}
+
+const isInternal = ({ name }: { readonly name: string }): number => Number(Object.hasOwn(INTERNAL, name));
+
 /** The maps of programs come first, and the records of the registry are shown only on request. */
-function Maps({ maps: all }: { readonly maps: readonly MapSummary[] }) {
-  const isInternal = ({ name }: MapSummary): number => Number(Object.hasOwn(INTERNAL, name));
-  const maps = all.toSorted((a, b) => isInternal(a) - isInternal(b));
-  const usual = maps.find((map) => !isInternal(map) || (map.name === 'hearsay.kv' && map.keys > 0));
+function Maps({ maps, others, fetch }: MapsProps) {
+  const rows = [...maps.map((map) => ({ name: map.name, map })), ...others.map((name) => ({ name, map: undefined }))];
+  rows.sort((a, b) => isInternal(a) - isInternal(b) || (a.name < b.name ? -1 : 1));
+  const usual = rows.find(({ name, map }) => map && (!isInternal(map) || (name === 'hearsay.kv' && map.keys > 0)))?.map;
   const open = maps.find(({ name }) => name === route.value.item) ?? usual;
   return (
     <>
@@ -123,20 +118,26 @@ function Maps({ maps: all }: { readonly maps: readonly MapSummary[] }) {
           </tr>
         </thead>
         <tbody>
-          {maps.map(({ name, keys, bytes, compared, same, lastChangeAt }) => (
+          {rows.map(({ name, map }) => (
             <tr key={name} aria-selected={name === open?.name}>
               <td>
-                <a class="link" href={formatRoute({ view: 'data', item: name })}>
-                  <b>{name}</b>
-                </a>
+                {map ? (
+                  <a class="link" href={formatRoute({ view: 'data', item: name })}>
+                    <b>{name}</b>
+                  </a>
+                ) : (
+                  <button type="button" class="link" onClick={() => fetch(name)}>
+                    <b>{name}</b>
+                  </button>
+                )}
                 {Object.hasOwn(INTERNAL, name) && <span class="soft"> {INTERNAL[name]}</span>}
               </td>
-              <td class="num">{num(keys)}</td>
-              <td class="num">{size(bytes)}</td>
-              <td class="num wide">{lastChangeAt > 0 ? `${age(now.value - lastChangeAt)} ago` : 'not known'}</td>
-              <td>
-                <Copies compared={compared} same={same} />
+              <td class="num">{map && num(map.keys)}</td>
+              <td class="num">{map && size(map.bytes)}</td>
+              <td class="num wide">
+                {map && (map.lastChangeAt > 0 ? `${age(now.value - map.lastChangeAt)} ago` : 'not known')}
               </td>
+              <td>{map ? <Copies {...map} /> : <span class="soft">at other members; open to copy it</span>}</td>
             </tr>
           ))}
         </tbody>

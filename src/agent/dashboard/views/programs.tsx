@@ -1,3 +1,4 @@
+import { useMemo } from 'preact/hooks';
 import {
   coverageOf,
   NO_REPORT,
@@ -6,6 +7,7 @@ import {
   rateText,
 } from '../../view/program-words.ts';
 import { Part, useAnswer } from '../parts/answer.tsx';
+import { RecentGaps } from '../state/gaps.ts';
 import { formatRoute } from '../state/route.ts';
 import { age, num } from '../text.ts';
 
@@ -28,6 +30,7 @@ export function ProgramsView() {
 
 function Topics({ summary }: { readonly summary: ProgramsSummary }) {
   const { topics, allTopics } = summary;
+  const growing = useMemo(() => new RecentGaps(), []).among(topics, performance.now());
   const most = Math.max(1, ...topics.map(({ perSecond }) => perSecond));
   return (
     <section class="programs">
@@ -47,7 +50,9 @@ function Topics({ summary }: { readonly summary: ProgramsSummary }) {
               <th class="wide">Share</th>
               <th class="num">Subscribers</th>
               <th class="num wide">Sent</th>
-              <th class="num">Gaps</th>
+              <th class="num" title="Since the programs started, joins included. Orange while the number grows.">
+                Gaps
+              </th>
             </tr>
           </thead>
           <tbody>
@@ -62,7 +67,7 @@ function Topics({ summary }: { readonly summary: ProgramsSummary }) {
                 </td>
                 <td class="num">{num(subscribers)}</td>
                 <td class="num wide">{num(sent)}</td>
-                <td class={gaps > 0 ? 'num warn' : 'num'}>{num(gaps)}</td>
+                <td class={growing.has(topic) ? 'num warn' : 'num'}>{num(gaps)}</td>
               </tr>
             ))}
           </tbody>

@@ -32,6 +32,14 @@ export function WorthALook({ picture }: { readonly picture: Picture }) {
       </Line>,
     );
   }
+  for (const text of summary.shardProblems?.texts ?? []) {
+    const shape = summary.shardProblems?.arePast ? 'blocked' : 'critical';
+    lines.push(
+      <Line key={`shards ${text}`} shape={shape} end="shards" onClick={() => go('shards')}>
+        {text}
+      </Line>,
+    );
+  }
   for (const id of summary.agreement?.behind ?? []) {
     lines.push(
       <Line key={`d${id}`} shape="blocked" end={<span class="warn">does not agree</span>} onClick={open(id)}>

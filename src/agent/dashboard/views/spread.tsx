@@ -121,7 +121,7 @@ export function SpreadView({ picture }: { readonly picture: Picture }) {
           {isWaiting && <p class="soft">Asking the members when they heard it …</p>}
         </section>
         <section>
-          <button type="button" class="link" onClick={send} disabled={isWaiting}>
+          <button type="button" class="action" onClick={send} disabled={isWaiting}>
             Send a test rumor
           </button>
           <p class="small soft">Each member answers once. No program hears of it.</p>
