@@ -1,5 +1,4 @@
-import { writeFileSync } from 'node:fs';
-import { availableParallelism, cpus } from 'node:os';
+import { availableParallelism } from 'node:os';
 import { setTimeout as delay } from 'node:timers/promises';
 import { Command, InvalidArgumentError } from 'commander';
 import { type Backend, chooseBackend } from '../core/kernels/backend.ts';
@@ -10,9 +9,13 @@ import { busyWarning, machineTime } from '../lab/bench/other-load.ts';
 import { casesWith, SUITES } from '../lab/bench/suites.ts';
 import { type LoadRound, loadRound } from '../lab/loadtest/compare.ts';
 import { checkMemory } from '../lab/loadtest/run.ts';
-import { summarize, summaryPage, summaryText } from './bench-summary.ts';
+import { benchPage } from './bench-page.ts';
+import { summarize, summaryText } from './bench-summary.ts';
+import { containerLimits } from './container.ts';
 import { EXIT_FAILED, integer, outputFile } from './options.ts';
+import { writeReport } from './output/delivery.ts';
 import { complain, printJson, printLines, warn } from './output/output.ts';
+import { cpuModel, hardware, provenanceOf } from './provenance.ts';
 
 interface BenchFlags {
   readonly json?: boolean;
@@ -34,12 +37,12 @@ const LOOK_MS = 500;
 export function benchCommand(): Command {
   return new Command('bench')
     .description(
-      'Compares the addon with TypeScript in about a minute: each kernel, and then a load test, in alternating rounds.\nExits with 1 when the results of the kernels differ.',
+      'Compares the addon with TypeScript in about a minute: each kernel, and then a load test, in alternating rounds.\nExits with 1 when the results of the kernels differ, or when only the load test was asked for and cannot run.',
     )
     .argument('[filter]', 'only cases whose "suite/name" contains this text', knownFilter)
     .option('--cases', 'print each case, as with a filter or a pipe')
     .option('--json', 'print the results as JSON, and the progress on standard error')
-    .option('--html <file>', 'draw the ratios and times in this file', outputFile)
+    .option('--html <file>', 'draw the ratios and times in this file ("-": standard output)', outputFile)
     .option('--round-ms <ms>', `time per backend in each of ${ROUNDS} rounds`, integer(0, 1000), 15)
     .option('--nodes <number>', 'nodes of the load test', integer(10, 10_000), 1000)
     .option('--load-rounds <number>', 'runs of the load test per backend', integer(0, 100), 3)
@@ -47,12 +50,13 @@ export function benchCommand(): Command {
       'after',
       `\nSuites: ${suiteNames()}\n\nExamples:\n  hearsay bench --html bench.html\n  hearsay bench digest --json > digest.json`,
     )
-    .action((filter: string | undefined, flags: BenchFlags) =>
-      run(filter ?? '', flags).catch((error: unknown) => {
+    .action((filter: string | undefined, flags: BenchFlags, command: Command) => {
+      if (flags.json && flags.html === '-') command.error('error: --json and --html - both need standard output');
+      return run(filter ?? '', flags, command).catch((error: unknown) => {
         complain(errorMessage(error));
         process.exitCode = EXIT_FAILED;
-      }),
-    );
+      });
+    });
 }
 
 function suiteNames(): string {
@@ -64,19 +68,25 @@ function knownFilter(filter: string): string {
   throw new InvalidArgumentError(`No case has this text. The suites are ${suiteNames()}.`);
 }
 
-async function run(filter: string, flags: BenchFlags): Promise<void> {
+/** True when standard output carries a report, and the progress goes to standard error. */
+function printsReport({ json, html }: BenchFlags): boolean {
+  return json === true || html === '-';
+}
+
+async function run(filter: string, flags: BenchFlags, command: Command): Promise<void> {
   const chosen = chooseBackend();
   const hasNative = chosen.name === 'native';
   const environment = {
-    cpu: cpus()[0]?.model.trim() ?? 'unknown CPU',
+    cpu: cpuModel(),
     cores: availableParallelism(),
     platform: `${process.platform}-${process.arch}`,
     node: process.version,
+    container: containerLimits(),
   };
-  const where = `${environment.cpu}, ${environment.cores} cores, ${environment.platform}, Node ${environment.node}`;
+  const where = `${hardware()}, ${environment.platform}, Node ${environment.node}`;
   if (!hasNative && (filter === LOAD_TEST || flags.html !== undefined))
     throw new Error(`there is nothing to compare without the addon: ${chosen.reason}`);
-  if (!flags.json) printLines([`hearsay bench  ${where}`]);
+  if (!printsReport(flags)) printLines([`hearsay bench  ${where}`]);
   if (!hasNative) complain(`Only TypeScript is measured: ${chosen.reason}`, '');
   const began = machineTime();
   await delay(LOOK_MS);
@@ -89,21 +99,23 @@ async function run(filter: string, flags: BenchFlags): Promise<void> {
   const busy = busyWarning(began, machineTime());
   if (busy) warnings.push(busy);
   const summary = summarize(results, load, flags.nodes);
-  if (flags.json)
-    printJson({ environment, backend: chosen.name, reason: chosen.reason, results, load, summary, warnings });
-  else if (hasNative) {
+  const { roundMs, nodes, loadRounds } = flags;
+  const head = { ...provenanceOf(command), where, filter, rounds: ROUNDS, roundMs, nodes, loadRounds };
+  if (flags.json) printJson({ environment, ...head, reason: chosen.reason, results, load, summary, warnings });
+  else if (hasNative && !printsReport(flags)) {
     const proof = results.length > 0 ? 'Both backends produced the same bytes in every case.\n' : '';
     process.stdout.write(`\n${summaryText(summary)}${proof}`);
   }
   for (const warning of warnings) warn(warning);
-  if (flags.html !== undefined) writeFileSync(flags.html, summaryPage(summary, results, where, warnings));
+  if (flags.html !== undefined) writeReport(flags.html, benchPage({ ...head, results, load, warnings }));
+  if (filter === LOAD_TEST && load.length < loadRounds) process.exitCode = EXIT_FAILED;
 }
 
 async function measureKernels(filter: string, backends: readonly Backend[], flags: BenchFlags): Promise<CaseResult[]> {
   const cases = casesWith(filter);
   const hasNative = backends.length > 1;
   // Only a terminal gets the summary alone, because a script may read the cases.
-  const showsCases = !flags.json && (flags.cases || !process.stdout.isTTY || filter !== '' || !hasNative);
+  const showsCases = !printsReport(flags) && (flags.cases || !process.stdout.isTTY || filter !== '' || !hasNative);
   const nameWidth =
     Math.max(...cases.map(({ test }) => test.name.length)) + `  ${cases.length}/${cases.length} `.length;
   const row = (name: string, native: string, js: string, ratio: string): string =>
@@ -114,10 +126,10 @@ async function measureKernels(filter: string, backends: readonly Backend[], flag
   for (const [i, { id, suite, test }] of cases.entries()) {
     const count = `${i + 1}/${cases.length}`;
     const isNewSuite = suite !== results.at(-1)?.suite;
-    if (flags.json) complain(`${count} ${id}`, '');
+    if (printsReport(flags)) complain(`${count} ${id}`, '');
     else if (isNewSuite && showsCases) printLines(['', row(suite, 'native', 'TypeScript', 'speedup (96 % interval)')]);
     else if (isNewSuite) complain(`kernels ${count}: ${suite}`, '  ');
-    // A case blocks the event loop. Yield for one turn, so that the output can drain and a closed pipe can end the run.
+    // A case blocks the event loop. Yield for one turn, so that the output can drain.
     await new Promise(setImmediate);
     const result = measure(suite, test, { roundMs: flags.roundMs, rounds: ROUNDS }, backends);
     results.push(result);
@@ -132,7 +144,7 @@ async function measureLoad({ nodes, loadRounds }: BenchFlags, warnings: string[]
   const rounds: LoadRound[] = [];
   try {
     for (let round = 1; round <= loadRounds; round++) {
-      checkMemory(nodes);
+      checkMemory(nodes, process.platform, false, containerLimits().freeBytes);
       for (const backend of round % 2 === 1 ? (['native', 'js'] as const) : (['js', 'native'] as const)) {
         complain(`load test ${rounds.length + 1}/${2 * loadRounds}: ${backend}`, '  ');
         const result = await loadRound(backend, nodes, round);

@@ -1,5 +1,4 @@
-import { writeFileSync } from 'node:fs';
-import { availableParallelism, cpus } from 'node:os';
+import { availableParallelism } from 'node:os';
 import { Command, Option } from 'commander';
 import { type Backend, chooseBackend } from '../core/kernels/backend.ts';
 import type { ProfileName } from '../core/protocol/base/config.ts';
@@ -8,19 +7,19 @@ import { ZONES_MAX } from '../core/protocol/table/scope.ts';
 import { errorMessage } from '../core/util/error-message.ts';
 import { HearsayError } from '../core/util/errors.ts';
 import { parseDuration } from '../core/util/parse.ts';
-import { VERSION } from '../core/util/version.ts';
 import { htmlReport } from '../lab/loadtest/html.ts';
 import { type BroadcastReport, type LoadTestReport, problemOf, type Quantiles } from '../lab/loadtest/report.ts';
 import { checkMemory, estimateBytes, runLoadTest, scenarioOf } from '../lab/loadtest/run.ts';
 import { DECLARATIONS_MS, killing, SCENARIOS, type Scenario, withLoss } from '../lab/loadtest/scenarios.ts';
 import { simulateLoadTest } from '../lab/loadtest/simulated.ts';
 import { demoteBackgroundThreads } from './background-threads.ts';
+import { containerLimits } from './container.ts';
 import { LoadTestProgress } from './loadtest-progress.ts';
 import { checkTuning, tuningPairs } from './loadtest-tuning.ts';
-import { EXIT_FAILED, EXIT_INTERRUPTED, integer, interruptSignal, outputFile, ratio } from './options.ts';
+import { EXIT_FAILED, EXIT_INTERRUPTED, EXIT_USAGE, integer, interruptSignal, outputFile, ratio } from './options.ts';
+import { writeReport } from './output/delivery.ts';
 import { many, pad, padLeft, seconds, Terminal } from './output/terminal.ts';
-
-const EXIT_USAGE = 2;
+import { provenanceOf } from './provenance.ts';
 
 /** Reads `25` as seconds, and also `25s` or `2m`. */
 function wholeSeconds(max: number): (text: string) => number {
@@ -126,16 +125,17 @@ interrupted.`,
     )
     .option('-s, --seed <number>', 'random seed', integer(0, 2 ** 32 - 1), 1)
     .option('--json <file>', 'write the report to this file ("-": standard output)', outputFile)
-    .option('--html <file>', 'write the report with plots to this file', outputFile)
+    .option('--html <file>', 'write the report with plots to this file ("-": standard output)', outputFile)
     .option('-q, --quiet', 'print nothing but errors')
-    .action(async (options: LoadTestCommandOptions) => {
-      process.exitCode = await runLoadTestCommand(options);
+    .action(async (options: LoadTestCommandOptions, command: Command) => {
+      if (options.json === '-' && options.html === '-') command.error('error: --json and --html cannot both be "-"');
+      process.exitCode = await runLoadTestCommand(options, command);
     });
 }
 
 /** Runs a load test and prints the result. Returns the exit code. */
-export async function runLoadTestCommand(options: LoadTestCommandOptions): Promise<number> {
-  const terminal = new Terminal(options.quiet === true || options.json === '-');
+async function runLoadTestCommand(options: LoadTestCommandOptions, command: Command): Promise<number> {
+  const terminal = new Terminal(options.quiet === true || options.json === '-' || options.html === '-');
   const { bold, dim, red, yellow } = terminal.color;
   const threads = Math.min(options.threads ?? options.shards ?? availableParallelism(), options.nodes);
   const { zones = 0, tuning = {}, profile = profileFor(tuning) } = options;
@@ -145,7 +145,7 @@ export async function runLoadTestCommand(options: LoadTestCommandOptions): Promi
     backend = chooseBackend(options.backend);
     scenario = chosen(options);
     checkTuning(profile, tuning);
-    checkMemory(options.nodes, process.platform, zones > 0);
+    checkMemory(options.nodes, process.platform, zones > 0, containerLimits().freeBytes);
   } catch (error) {
     if (!(error instanceof HearsayError)) throw error;
     process.stderr.write(`hearsay: ${error.message}\n`);
@@ -194,16 +194,24 @@ export async function runLoadTestCommand(options: LoadTestCommandOptions): Promi
   for (const problem of report.overload) terminal.line(`  ${yellow('the machine, not the protocol:')} ${problem}`);
   if (report.differences) terminal.line(dim('\n  how these nodes differ from a Cluster'));
   for (const difference of report.differences ?? []) terminal.line(dim(`    ${difference}`));
-  const where = `${cpus()[0]?.model.trim() ?? 'unknown CPU'}, ${cpus().length} cores, Node ${process.version}, ${new Date().toISOString().slice(0, 10)}.`;
+  const sockets = report.packets === 'simulated' ? {} : { threads, shards: undefined, udp: report.packets };
   const problem = problemOf(report, options.maxP99);
-  const head = { command: 'loadtest', version: VERSION, backend: backend.name, where, tuning, problem };
-  if (options.html !== undefined) writeFileSync(options.html, htmlReport(report, where, backend.name, problem));
-  const text = `${JSON.stringify({ ...head, ...report }, undefined, 1)}\n`;
-  if (options.json === '-') process.stdout.write(text);
-  else if (options.json !== undefined) writeFileSync(options.json, text);
+  const head = {
+    ...provenanceOf(command, { nodes: options.nodes, backend: backend.name, ...sockets }),
+    tuning,
+    keys: options.keys === true,
+    zones,
+    settleMs: options.settle * 1000,
+    rehearsal: options.rehearsal,
+    maxP99: options.maxP99,
+    problem,
+  };
+  if (options.html !== undefined) writeReport(options.html, htmlReport(report, head));
+  if (options.json !== undefined)
+    writeReport(options.json, `${JSON.stringify({ command: 'loadtest', ...head, ...report }, undefined, 1)}\n`);
   if (problem === undefined) return 0;
   terminal.line(`  ${red(problem)}`);
-  if (options.quiet) process.stderr.write(`hearsay: ${problem}\n`);
+  if (terminal.isUnseen) process.stderr.write(`hearsay: ${problem}\n`);
   return EXIT_FAILED;
 }
 

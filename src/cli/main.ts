@@ -1,5 +1,6 @@
 #!/usr/bin/env node
 import { EXIT_FAILED, EXIT_USAGE, withDoubleDashes } from './options.ts';
+import { watchOutput } from './output/delivery.ts';
 import { complain } from './output/output.ts';
 import { createProgram } from './program.ts';
 
@@ -9,8 +10,7 @@ const wanted = process.argv
   .slice(0, 2);
 const program = await createProgram((name) => wanted.includes(name));
 
-// The reader of a pipe may close it before the output ends, as `head` does.
-process.stdout.on('error', () => process.exit(0));
+watchOutput();
 
 const [, , first, ...words] = process.argv;
 try {

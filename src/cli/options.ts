@@ -100,8 +100,7 @@ export function withDoubleDashes(program: Command, words: readonly string[]): st
 }
 
 /** Aborts at the first Ctrl-C (or SIGTERM). The second one ends the process at once. */
-export function interruptSignal(): AbortSignal {
-  const controller = new AbortController();
+export function interruptSignal(controller = new AbortController()): AbortSignal {
   for (const name of ['SIGINT', 'SIGTERM'] as const) {
     process.on(name, () => {
       if (controller.signal.aborted) process.exit(130);

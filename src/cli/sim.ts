@@ -1,9 +1,11 @@
-import { createWriteStream, writeFileSync } from 'node:fs';
+import { createWriteStream } from 'node:fs';
 import { finished } from 'node:stream/promises';
 import { Command, Option } from 'commander';
 import { describeTrial, type TrialReport } from '../lab/sim/index.ts';
 import { EXIT_FAILED, EXIT_INTERRUPTED, integer, interruptSignal, outputFile } from './options.ts';
+import { reportLoss, writeReport } from './output/delivery.ts';
 import { seconds, Terminal } from './output/terminal.ts';
+import { provenanceOf } from './provenance.ts';
 import { runSwarm, type TrialSubject } from './swarm.ts';
 import { TRIALS } from './swarm-worker.ts';
 
@@ -90,6 +92,7 @@ export async function runSim({ seed, backend, trace, quiet, ...which }: SimOptio
   const terminal = new Terminal(quiet === true || trace === '-');
   const { bold, green, red } = terminal.color;
   const file = trace !== undefined && trace !== '-' ? createWriteStream(trace) : undefined;
+  const written = file && finished(file).catch((error: unknown) => reportLoss(trace as string, error));
   const fromMs = performance.now();
   const report = await TRIALS[subjectOf(which)](seed, {
     ...(backend ? { backend } : {}),
@@ -97,7 +100,7 @@ export async function runSim({ seed, backend, trace, quiet, ...which }: SimOptio
     ...(file ? { trace: (line) => void file.write(`${line}\n`) } : {}),
   });
   file?.end();
-  if (file) await finished(file);
+  await written;
   terminal.line(bold('hearsay sim'));
   for (const line of report.details ?? describeTrial(report.parameters)) terminal.line(`  ${line}`);
   terminal.line();
@@ -108,7 +111,7 @@ export async function runSim({ seed, backend, trace, quiet, ...which }: SimOptio
     terminal.line(`  the healed core agreed after ${seconds(report.healMs)}, the bound is ${seconds(report.boundMs)}`);
   }
   terminal.line(`  ${report.problem === undefined ? green('all invariants held') : red(report.problem)}`);
-  if (report.problem !== undefined && quiet) process.stderr.write(`hearsay: ${report.problem}\n`);
+  if (report.problem !== undefined && terminal.isUnseen) process.stderr.write(`hearsay: ${report.problem}\n`);
   return report.problem === undefined ? 0 : EXIT_FAILED;
 }
 
@@ -127,13 +130,13 @@ Exit code 0: no seed failed; 1: one did; 2: wrong arguments; 130: interrupted.`,
     .option('--threads <number>', 'threads (default: one per CPU core)', integer(1, 256))
     .option('--json <file>', 'write the results to this file ("-": standard output)', outputFile)
     .option('-q, --quiet', 'print nothing but errors')
-    .action(async (options: SwarmCommandOptions) => {
-      process.exitCode = await runSwarmCommand(options);
+    .action(async (options: SwarmCommandOptions, command: Command) => {
+      process.exitCode = await runSwarmCommand(options, command);
     });
 }
 
 /** Runs many trials and prints the result. Returns the exit code. */
-export async function runSwarmCommand(options: SwarmCommandOptions): Promise<number> {
+async function runSwarmCommand(options: SwarmCommandOptions, command: Command): Promise<number> {
   const { seeds, from, backend, threads, json } = options;
   const subject = subjectOf(options);
   const terminal = new Terminal(options.quiet === true || json === '-');
@@ -185,12 +188,14 @@ export async function runSwarmCommand(options: SwarmCommandOptions): Promise<num
   terminal.line(`  slowest agreement: ${(100 * slowest).toFixed(0)} % of its bound`);
   const seedsFailed = failed.map(({ parameters }) => parameters.seed).sort((a, b) => a - b);
   if (seedsFailed.length === 0 && !interrupted) terminal.line(`  ${green('no seed failed')}`);
+  const flags = `${subject === 'membership' ? '' : ` --${subject}`}${backend ? ` --backend ${backend}` : ''}`;
   for (const seed of seedsFailed.slice(0, PRINTED_MAX))
-    terminal.line(`  run it again: make sim SEED=${seed}${subject === 'membership' ? '' : ` ARGS=--${subject}`}`);
+    terminal.line(`  run it again: hearsay sim --seed ${seed}${flags}`);
   if (json !== undefined) {
     const problems = failed.map(({ parameters, problem }) => ({ seed: parameters.seed, problem }));
     const record = {
       command: 'sim-swarm',
+      ...provenanceOf(command),
       subject,
       maps: subject === 'maps',
       from,
@@ -204,12 +209,10 @@ export async function runSwarmCommand(options: SwarmCommandOptions): Promise<num
       slowest,
       problems,
     };
-    const text = `${JSON.stringify(record, undefined, 2)}\n`;
-    if (json === '-') process.stdout.write(text);
-    else writeFileSync(json, text);
+    writeReport(json, `${JSON.stringify(record, undefined, 2)}\n`);
   }
   if (interrupted) return EXIT_INTERRUPTED;
-  if (seedsFailed.length > 0 && options.quiet)
+  if (seedsFailed.length > 0 && terminal.isUnseen)
     process.stderr.write(`hearsay: seeds ${seedsFailed.join(', ')} failed\n`);
   return seedsFailed.length === 0 ? 0 : EXIT_FAILED;
 }

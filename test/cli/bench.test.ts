@@ -1,7 +1,8 @@
 // @module-tag long
 import { readFileSync } from 'node:fs';
 import { afterAll, expect, test } from 'vitest';
-import { summarize, summaryPage } from '../../src/cli/bench-summary.ts';
+import { benchPage } from '../../src/cli/bench-page.ts';
+import { summarize } from '../../src/cli/bench-summary.ts';
 import { benchBackends } from '../../src/lab/bench/harness.ts';
 import { busyWarning } from '../../src/lab/bench/other-load.ts';
 import { Machine } from './machine.ts';
@@ -44,8 +45,9 @@ test('the summary keeps ratios near and below 1, and its page has the warning of
   expect(summary).toEqual([{ name: 'a', median: 1, low: 0.8, high: 13, basis: '3 cases' }]);
   const [quiet, busy] = [50, 600].map((othersMs) => busyWarning({ allMs: 0, othersMs: 0 }, { allMs: 1000, othersMs }));
   expect(quiet).toBeUndefined();
-  const page = summaryPage(summary, results, 'here', [busy]);
-  expect(page).toContain('>340 / 120<');
+  const origin = { commandLine: "hearsay bench '<b>'", version: '1.0.0', backend: 'native', where: 'here' };
+  const page = benchPage({ ...origin, rounds: 9, roundMs: 15, nodes: 10, results, load: [], warnings: [busy] });
+  expect(page).toMatch(/<h3>a<\/h3>.*>TypeScript 340 ns, addon 120 ns</s);
   expect([page.includes('other processes take 60 %'), page.includes('<b>')]).toEqual([true, false]);
 });
 

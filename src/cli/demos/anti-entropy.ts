@@ -1,5 +1,4 @@
 import { createHash } from 'node:crypto';
-import { writeFileSync } from 'node:fs';
 import { Command } from 'commander';
 import type { ClusterMap } from '../../cluster/features/maps/map.ts';
 import { partition } from '../../core/transport/faulty.ts';
@@ -8,7 +7,9 @@ import { errorMessage } from '../../core/util/error-message.ts';
 import { Prng } from '../../core/util/prng.ts';
 import type { StrategyName } from '../../features/maps/reconcile/port.ts';
 import { EXIT_FAILED, EXIT_INTERRUPTED, integer, interruptSignal, outputFile } from '../options.ts';
+import { writeReport } from '../output/delivery.ts';
 import { pad, padLeft, seconds, Terminal } from '../output/terminal.ts';
+import { provenanceOf } from '../provenance.ts';
 import { Fleet } from './fleet.ts';
 import { Interrupted, pause, waitUntil } from './wait.ts';
 
@@ -68,13 +69,13 @@ Exit code 0: all replicas became the same; 1: they did not; 2: wrong arguments.`
     .option('-s, --seed <number>', 'random seed', integer(0, 2 ** 32 - 1), 1)
     .option('--json <file>', 'write the results to this file ("-": standard output)', outputFile)
     .option('-q, --quiet', 'print nothing but errors')
-    .action(async (options: AntiEntropyOptions) => {
-      process.exitCode = await runAntiEntropy(options);
+    .action(async (options: AntiEntropyOptions, command: Command) => {
+      process.exitCode = await runAntiEntropy(options, command);
     });
 }
 
 /** Runs the demonstration. Returns the exit code. */
-export async function runAntiEntropy(options: AntiEntropyOptions): Promise<number> {
+async function runAntiEntropy(options: AntiEntropyOptions, command: Command): Promise<number> {
   const terminal = new Terminal(options.quiet === true || options.json === '-');
   const { bold, green, red } = terminal.color;
   const show = new Show(options, terminal, interruptSignal());
@@ -96,6 +97,7 @@ export async function runAntiEntropy(options: AntiEntropyOptions): Promise<numbe
   terminal.line(`  ${problem === undefined ? green('all replicas are byte for byte the same') : red(problem)}`);
   const record = {
     command: 'anti-entropy',
+    ...provenanceOf(command),
     nodes: options.nodes,
     keys: options.keys,
     rngSeed: options.seed,
@@ -103,9 +105,7 @@ export async function runAntiEntropy(options: AntiEntropyOptions): Promise<numbe
     problem: problem ?? null,
     ...show.results,
   };
-  const text = `${JSON.stringify(record, undefined, 2)}\n`;
-  if (options.json === '-') process.stdout.write(text);
-  else if (options.json !== undefined) writeFileSync(options.json, text);
+  if (options.json !== undefined) writeReport(options.json, `${JSON.stringify(record, undefined, 2)}\n`);
   if (problem !== undefined) process.stderr.write(`hearsay: ${problem}\n`);
   return problem === undefined ? 0 : EXIT_FAILED;
 }

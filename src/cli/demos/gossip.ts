@@ -1,4 +1,3 @@
-import { writeFileSync } from 'node:fs';
 import { monitorEventLoopDelay } from 'node:perf_hooks';
 import { Command, Option } from 'commander';
 import type { ProfileName } from '../../cluster/options.ts';
@@ -8,7 +7,9 @@ import { loss } from '../../core/transport/faulty.ts';
 import { errorMessage } from '../../core/util/error-message.ts';
 import { Prng } from '../../core/util/prng.ts';
 import { EXIT_FAILED, EXIT_INTERRUPTED, integer, interruptSignal, outputFile, ratio } from '../options.ts';
+import { writeReport } from '../output/delivery.ts';
 import { Terminal } from '../output/terminal.ts';
+import { provenanceOf } from '../provenance.ts';
 import { Fleet } from './fleet.ts';
 import {
   broadcast,
@@ -74,13 +75,13 @@ Examples:
     .addOption(new Option('--udp <kind>', 'UDP sockets').choices(['auto', 'dgram', 'batched']).default('auto'))
     .option('--json <file>', 'write what was measured and predicted to this file ("-": standard output)', outputFile)
     .option('-q, --quiet', 'print nothing but errors')
-    .action(async (options: GossipOptions) => {
-      process.exitCode = await runGossip(options);
+    .action(async (options: GossipOptions, command: Command) => {
+      process.exitCode = await runGossip(options, command);
     });
 }
 
 /** Runs the demonstration. Returns the exit code. */
-export async function runGossip(options: GossipOptions): Promise<number> {
+async function runGossip(options: GossipOptions, command: Command): Promise<number> {
   const terminal = new Terminal(options.quiet === true || options.json === '-');
   const signal = interruptSignal();
   const config = PROFILES[options.profile]({ name: 'n', address: { ip: new Uint8Array(4), port: 1 } });
@@ -136,11 +137,8 @@ export async function runGossip(options: GossipOptions): Promise<number> {
       longestPauseMs: delay.max / 1e6,
       problem,
     });
-    if (options.json !== undefined) {
-      const text = `${JSON.stringify(record, roundMs, 2)}\n`;
-      if (options.json === '-') process.stdout.write(text);
-      else writeFileSync(options.json, text);
-    }
+    if (options.json !== undefined)
+      writeReport(options.json, `${JSON.stringify({ ...record, ...provenanceOf(command) }, roundMs, 2)}\n`);
   }
   await fleet.stop();
   if (problem !== undefined) process.stderr.write(`hearsay: ${problem}\n`);

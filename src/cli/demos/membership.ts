@@ -1,8 +1,9 @@
-import { writeFileSync } from 'node:fs';
 import { Command } from 'commander';
 import { errorMessage } from '../../core/util/error-message.ts';
 import { EXIT_FAILED, EXIT_INTERRUPTED, integer, interruptSignal, outputFile } from '../options.ts';
+import { writeReport } from '../output/delivery.ts';
 import { pad, padLeft, seconds, Terminal } from '../output/terminal.ts';
+import { provenanceOf } from '../provenance.ts';
 import { Fleet } from './fleet.ts';
 import { type ActResult, acts, NAMES, type Stage, watchEvents } from './membership-acts.ts';
 import { Interrupted } from './wait.ts';
@@ -38,13 +39,13 @@ arguments.`,
     .option('-s, --seed <number>', 'random seed', integer(0, 2 ** 32 - 1), 1)
     .option('--json <file>', 'write the results to this file ("-": standard output)', outputFile)
     .option('-q, --quiet', 'print nothing but errors')
-    .action(async (options: MembershipOptions) => {
-      process.exitCode = await runMembership(options);
+    .action(async (options: MembershipOptions, command: Command) => {
+      process.exitCode = await runMembership(options, command);
     });
 }
 
 /** Runs the demonstration. Returns the exit code. */
-export async function runMembership(options: MembershipOptions): Promise<number> {
+async function runMembership(options: MembershipOptions, command: Command): Promise<number> {
   const terminal = new Terminal(options.quiet === true || options.json === '-');
   const { bold, dim, green, red } = terminal.color;
   const signal = interruptSignal();
@@ -93,14 +94,13 @@ export async function runMembership(options: MembershipOptions): Promise<number>
     terminal.line(`  ${problem === undefined ? green('all of it happened') : red(problem)}`);
     const record = {
       command: 'membership',
+      ...provenanceOf(command),
       rngSeed: options.seed,
       ok: problem === undefined,
       problem: problem ?? null,
       acts: results,
     };
-    const text = `${JSON.stringify(record, undefined, 2)}\n`;
-    if (options.json === '-') process.stdout.write(text);
-    else if (options.json !== undefined) writeFileSync(options.json, text);
+    if (options.json !== undefined) writeReport(options.json, `${JSON.stringify(record, undefined, 2)}\n`);
   }
   await fleet.stop();
   if (problem !== undefined) process.stderr.write(`hearsay: ${problem}\n`);

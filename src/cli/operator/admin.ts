@@ -2,10 +2,10 @@ import type { Command } from 'commander';
 import type { PruneLine, ReachabilityAnswer } from '../../agent/api/admin.ts';
 import { time } from '../../agent/settings/kinds.ts';
 import { printable } from '../../core/util/printable.ts';
-import { EXIT_FAILED, parsedAs } from '../options.ts';
+import { EXIT_FAILED, interruptSignal, parsedAs } from '../options.ts';
 import { printJson } from '../output/output.ts';
 import { many, Terminal } from '../output/terminal.ts';
-import { type ClientFlags, clientCommand, connect, untilInterrupted } from './client-command.ts';
+import { type ClientFlags, clientCommand, connect } from './client-command.ts';
 
 /** Up to this many members are printed by name. Any further members are only counted. */
 const NAMED_MAX = 20;
@@ -102,7 +102,7 @@ hearsay prune web-7`,
         pruned += (await agent.json<{ readonly pruned: number }>('PUT', path)).pruned;
       }
       if (members.length === 0) {
-        const options = { query: { olderThanMs: String(flags.olderThan) }, signal: untilInterrupted() };
+        const options = { query: { olderThanMs: String(flags.olderThan) }, signal: interruptSignal() };
         for await (const text of agent.lines('POST', '/v1/hearsay/prune', options)) {
           const line = JSON.parse(text) as PruneLine;
           if (flags.format === 'json') process.stdout.write(`${text}\n`);

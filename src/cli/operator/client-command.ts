@@ -68,7 +68,11 @@ async function tokenOf({ httpTokenFile }: Pick<ClientFlags, 'httpTokenFile'>): P
 }
 
 /**
- * A signal that aborts at Ctrl-C. That is the normal way to end a long-running command, so it does not count as a
- * failure.
+ * The signal of a command that prints until it is ended. It aborts at Ctrl-C, which does not count as a failure, and when
+ * standard output can no longer be written.
  */
-export const untilInterrupted = interruptSignal;
+export function untilInterrupted(): AbortSignal {
+  const controller = new AbortController();
+  process.stdout.once('error', () => controller.abort());
+  return interruptSignal(controller);
+}

@@ -1,4 +1,3 @@
-import { writeFileSync } from 'node:fs';
 import { availableParallelism, freemem, loadavg, release, totalmem } from 'node:os';
 import { gzipSync } from 'node:zlib';
 import type { Command } from 'commander';
@@ -7,7 +6,9 @@ import { type AgentClient, AgentRefused } from '../../agent/client.ts';
 import type { LogLine } from '../../agent/log.ts';
 import { readableLine } from '../../agent/log.ts';
 import { time } from '../../agent/settings/kinds.ts';
+import { containerLimits } from '../container.ts';
 import { outputFile, parsedAs } from '../options.ts';
+import { writeReport } from '../output/delivery.ts';
 import { printJson } from '../output/output.ts';
 import { type ClientFlags, clientCommand, connect, untilInterrupted } from './client-command.ts';
 
@@ -46,9 +47,10 @@ export function debugCommand(): Command {
     'Collects what a bug report needs into one archive: state, members, metrics, the log in detail. Secrets are removed.',
     'hearsay debug\nhearsay debug --for 1m report.tar.gz',
   )
-    .argument('[file]', 'the archive; default: hearsay-debug-NAME.tar.gz', outputFile)
+    .argument('[file]', 'the archive ("-": standard output); default: hearsay-debug-NAME.tar.gz', outputFile)
     .option('--for <time>', 'how long the log and the events are followed', parsedAs(time()), 10_000)
-    .action(async (file: string | undefined, flags: DebugFlags) => {
+    .action(async (file: string | undefined, flags: DebugFlags, command: Command) => {
+      if (file === '-' && process.stdout.isTTY) command.error('error: the archive is binary; redirect it to a file');
       const agent = await connect(flags);
       const { Config } = await agent.json<{ readonly Config: { readonly NodeName: string } }>('GET', '/v1/agent/self');
       const path = file ?? `hearsay-debug-${Config.NodeName.replace(/[^\w.-]/g, '_')}.tar.gz`;
@@ -56,9 +58,9 @@ export function debugCommand(): Command {
         `following the log and the events for ${time().toText?.(flags.for)}; Ctrl-C ends this earlier\n`,
       );
       const found = await collect(agent, flags.for);
-      const folder = path.replace(/^.*\//, '').replace(/\.tar\.gz$|\.tgz$/, '');
+      const folder = path === '-' ? 'hearsay-debug' : path.replace(/^.*\//, '').replace(/\.tar\.gz$|\.tgz$/, '');
       const files = Object.entries(found).map(([name, data]) => ({ name: `${folder}/${name}`, data }));
-      writeFileSync(path, gzipSync(createTar(files)));
+      if (!writeReport(path, gzipSync(createTar(files))) || path === '-') return;
       if (flags.format === 'json') printJson({ file: path, files: Object.keys(found) });
       else
         process.stdout.write(
@@ -115,5 +117,6 @@ function machine(): object {
     processors: availableParallelism(),
     load: loadavg(),
     memory: { total: totalmem(), free: freemem() },
+    container: containerLimits(),
   };
 }

@@ -78,6 +78,7 @@ class Top {
       if (['q', CTRL_C].includes(keys.toString())) this.#ended.abort();
     });
     process.once('SIGTERM', () => this.#ended.abort());
+    process.stdout.once('error', () => this.#ended.abort());
     process.stdout.on('resize', () => this.#draw());
     this.#draw();
     let ticks = 0;

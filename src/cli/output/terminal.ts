@@ -1,5 +1,6 @@
 import { stripVTControlCharacters } from 'node:util';
 import pc from 'picocolors';
+import { isStdoutGone } from './delivery.ts';
 
 type Paint = (text: string) => string;
 
@@ -26,6 +27,11 @@ export class Terminal {
   constructor(quiet = false) {
     this.#quiet = quiet;
     this.isLive = process.stdout.isTTY === true && !quiet && process.env['TERM'] !== 'dumb';
+  }
+
+  /** True when nobody sees the lines, so that a failure must be reported on standard error. */
+  get isUnseen(): boolean {
+    return this.#quiet || isStdoutGone();
   }
 
   /** Number of columns: those of the terminal, at most 80. */

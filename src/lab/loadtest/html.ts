@@ -1,51 +1,70 @@
-import type { BackendName } from '../../core/kernels/contract.ts';
-import { escapeHtml, HEIGHT, plot, WIDTH } from './plot.ts';
-import { type LoadTestReport, problemOf, type Quantiles } from './report.ts';
+import { page, settingsSection } from './page.ts';
+import { escapeHtml, HEIGHT, NARROW_WIDTH, plot, WIDTH } from './plot.ts';
+import type { LoadTestReport, Quantiles } from './report.ts';
+
+/** What the command knows about a run, beside its report. */
+export interface RunHead {
+  readonly commandLine: string;
+  readonly version: string;
+  readonly backend: string;
+  readonly where: string;
+  readonly tuning: object;
+  readonly keys: boolean;
+  readonly zones: number;
+  readonly settleMs: number;
+  readonly rehearsal: boolean;
+  readonly maxP99: number | undefined;
+  readonly problem: string | undefined;
+}
+
+/** A wide plot that shrinks to a phone has unreadable labels, so the page has each plot in two widths. */
+const STYLE = `
+svg text { fill: var(--faint); font-size: 12px; } .axis { stroke: var(--line); } .a { stroke: var(--a); fill: none; stroke-width: 2; } .b { stroke: var(--b); fill: none; stroke-width: 2; stroke-dasharray: 5 4; }
+.narrow { display: none; } @media (max-width: 640px) { .narrow { display: block; } .wide { display: none; } }`;
 
 /** A report as a single HTML file without external parts: tables, and plots as SVG. */
-export function htmlReport(
-  report: LoadTestReport,
-  where: string,
-  backend: BackendName,
-  problem = problemOf(report),
-): string {
-  const { nodes, scenario, profile, shards: threads, packets, every, first } = report;
+export function htmlReport(report: LoadTestReport, head: RunHead): string {
+  const { nodes, scenario, profile, shards: threads, packets } = report;
+  const { where, backend, keys, zones, problem } = head;
   const isSimulated = packets === 'simulated';
   const how = isSimulated ? 'simulated' : `${threads} thread${threads === 1 ? '' : 's'}, ${packets} UDP`;
-  const title = `${count(nodes)} nodes, ${scenario}, profile ${profile}, ${backend === 'native' ? 'native' : 'TypeScript'} backend`;
-  return `${pageHead(`hearsay loadtest: ${title}`)}
-<h1>${escapeHtml(title)}</h1>
+  const title = `${count(nodes)} nodes${zones > 1 ? ` in ${zones} zones` : ''}, ${scenario}, profile ${profile}, ${keys ? 'encrypted, ' : ''}${backend === 'native' ? 'native' : 'TypeScript'} backend`;
+  const body = `<h1>${escapeHtml(title)}</h1>
 <p class="note">${how}, seed ${report.seed}, ${seconds(report.measuredMs)} measured. ${escapeHtml(where)}</p>
 ${problem === undefined ? '' : `<p class="bad">${escapeHtml(problem)}.</p>`}
 ${report.overload.length > 0 ? `<p class="bad">The machine could not keep up, so these figures are of the machine and not of the protocol: ${escapeHtml(report.overload.join('; '))}.</p>` : ''}
-${latencies(report, first, every)}
+${latencies(report)}
+${deliveries(report)}
 <h2>What every node saw</h2>
-${tracePlot(report)}
+${inBothWidths(tracePlot, report)}
 ${ending(report)}
 <h2>Cost</h2>
-<table><tr><th></th><th>mean</th><th>p99</th><th>most</th></tr>
+<table><tr><td></td><th>mean</th><th>p99</th><th>most</th></tr>
 <tr><td>packets sent per node and second</td>${spread(report.perNode.packets)}</tr>
 <tr><td>bytes sent per node and second</td>${spread(report.perNode.bytes)}</tr></table>
 ${isSimulated ? '' : machine(report)}
-${differenceList(report)}
-</body></html>
-`;
+${settings(report, head)}
+${differenceList(report)}`;
+  return page(`hearsay loadtest: ${title}`, body, STYLE);
 }
 
-/** The start of a report's page, up to the opening tag of its body. */
-export function pageHead(title: string): string {
-  return `<!doctype html>
-<html lang="en"><head><meta charset="utf-8"><title>${escapeHtml(title)}</title>
-<meta name="viewport" content="width=device-width, initial-scale=1">
-<style>
-:root { color-scheme: light dark; --ink: #1d2430; --faint: #6b7686; --line: #d6dbe3; --paper: #fff; --a: #2166ac; --b: #d6604d; }
-@media (prefers-color-scheme: dark) { :root { --ink: #e4e8ee; --faint: #97a2b2; --line: #39424f; --paper: #14181e; --a: #6cb0e8; --b: #f0907f; } }
-body { font: 15px/1.5 system-ui, sans-serif; color: var(--ink); background: var(--paper); max-width: 820px; margin: 2rem auto; padding: 0 1rem; }
-h1 { font-size: 1.4rem; } h2 { font-size: 1.05rem; margin-top: 2rem; }
-table { border-collapse: collapse; width: 100%; } td, th { text-align: right; padding: .25rem .6rem; border-bottom: 1px solid var(--line); font-variant-numeric: tabular-nums; }
-td:first-child, th:first-child { text-align: left; } .note { color: var(--faint); } .bad { color: var(--b); font-weight: 600; }
-svg { width: 100%; height: auto; } svg text { fill: var(--faint); font-size: 12px; } .axis { stroke: var(--line); } .a { stroke: var(--a); fill: none; stroke-width: 2; } .b { stroke: var(--b); fill: none; stroke-width: 2; stroke-dasharray: 5 4; }
-</style></head><body>`;
+/** The settings that the heading does not name, or names only when they are on. */
+function settings({ start, durationMs }: LoadTestReport, head: RunHead): string {
+  const tuning = Object.entries(head.tuning).map(([name, value]) => `${name}=${value}`);
+  return settingsSection(head, {
+    encryption: head.keys ? 'on' : 'off',
+    zones: head.zones > 0 ? `${head.zones}` : 'none',
+    tuning: tuning.join(', ') || 'none',
+    start,
+    rehearsal: head.rehearsal ? 'allowed' : 'off',
+    'time to settle': seconds(head.settleMs),
+    'requested duration': seconds(durationMs),
+    'limit of p99': head.maxP99 !== undefined && `${count(head.maxP99)} ms`,
+  });
+}
+
+function inBothWidths(draw: (report: LoadTestReport, width: number) => string, report: LoadTestReport): string {
+  return `<div class="wide">${draw(report, WIDTH)}</div>\n<div class="narrow">${draw(report, NARROW_WIDTH)}</div>`;
 }
 
 function differenceList({ differences }: LoadTestReport): string {
@@ -55,15 +74,17 @@ function differenceList({ differences }: LoadTestReport): string {
 }
 
 /** Renders the table of the final state: how many members the nodes see, and how many live nodes were declared dead. */
-function ending({ joinMs, partition, start, seen, live, accused, suspicions, refutations }: LoadTestReport): string {
+function ending(report: LoadTestReport): string {
+  const { joinMs, refutedMs, partition, start, seen, live, accused, suspicions, refutations } = report;
   const after = (what: string, ms: number | undefined): string =>
     `<tr><td>${what} after</td><td>${ms === undefined ? 'not in time' : seconds(ms)}</td></tr>\n`;
   const joined = start === 'join' ? after('all saw all', joinMs) : '';
+  const refuted = refutedMs === undefined ? '' : after('all had the refutations', refutedMs);
   const split = partition
     ? after('all detected the split', partition.detectMs) + after('all saw all again', partition.healMs)
     : '';
   const inTheEnd = seen.min === seen.max ? count(seen.min) : `${count(seen.min)} to ${count(seen.max)}`;
-  return `<table>${joined}${split}<tr><td>live nodes in the end; each sees alive</td><td>${count(live)}; ${inTheEnd}</td></tr>
+  return `<table>${joined}${refuted}${split}<tr><td>live nodes in the end; each sees alive</td><td>${count(live)}; ${inTheEnd}</td></tr>
 <tr><td>live nodes declared dead</td><td>${count(accused)}</td></tr>
 <tr><td>suspicions of live nodes, refutations heard</td><td>${count(suspicions)} / ${count(refutations)}</td></tr></table>`;
 }
@@ -77,15 +98,33 @@ function machine({ cpu, cpuKernel, rssBytes, loopDelay, lateness, kernelDrops }:
 <tr><td>packets that the system dropped</td><td>${count(kernelDrops)}</td></tr></table>`;
 }
 
-function latencies(report: LoadTestReport, first: Quantiles | undefined, every: Quantiles | undefined): string {
+function latencies(report: LoadTestReport): string {
+  const { first, every, killed, verdicts, verdictsExpected } = report;
   if (!every || !first) return '';
-  const row = (what: string, { p50, p90, p99, p999, max }: Quantiles): string =>
-    `<tr><td>${what}</td>${[p50, p90, p99, p999, max].map((ms) => `<td>${count(ms)}</td>`).join('')}</tr>`;
   return `<h2>From the kill to the dead declaration, ms</h2>
-<table><tr><th>${count(report.killed)} killed</th><th>p50</th><th>p90</th><th>p99</th><th>p99.9</th><th>longest</th></tr>
-${row('first dead declaration of each', first)}
-${row(`every live node about each (${count(report.verdicts)} of ${count(report.verdictsExpected)})`, every)}</table>
-${declarationPlot(report)}`;
+${quantileTable(`${count(killed)} killed`, {
+  'first dead declaration of each': first,
+  [`every live node about each (${count(verdicts)} of ${count(verdictsExpected)})`]: every,
+})}
+${inBothWidths(declarationPlot, report)}`;
+}
+
+function deliveries({ broadcasts }: LoadTestReport): string {
+  if (!broadcasts) return '';
+  const { sent, delivered, expected, arrivals, known } = broadcasts;
+  return `<h2>From the sending of a broadcast, ms</h2>
+${quantileTable(`${count(sent)} sent`, {
+  [`every other node has it (${count(delivered)} of ${count(expected)})`]: arrivals,
+  'the sender knows it': known,
+})}`;
+}
+
+function quantileTable(head: string, times: Readonly<Record<string, Quantiles | undefined>>): string {
+  const cells = ({ p50, p90, p99, p999, max }: Quantiles): string =>
+    [p50, p90, p99, p999, max].map((ms) => `<td>${count(ms)}</td>`).join('');
+  const rows = Object.entries(times).flatMap(([what, one]) => (one ? `<tr><td>${what}</td>${cells(one)}</tr>` : []));
+  return `<table><tr><th>${head}</th><th>p50</th><th>p90</th><th>p99</th><th>p99.9</th><th>longest</th></tr>
+${rows.join('\n')}</table>`;
 }
 
 /** The plots of the report as one picture. */
@@ -97,18 +136,18 @@ export function reportPicture(report: LoadTestReport, where: string): string {
 <style>text { fill: #6b7686; font-size: 12px; } .head { fill: #1d2430; font-size: 17px; font-weight: 600; } .axis { stroke: #d6dbe3; } path { fill: none; stroke: #2166ac; stroke-width: 2; } path.b { stroke: #d6604d; stroke-dasharray: 5 4; }</style>
 <rect width="100%" height="100%" fill="#fff"/>
 <text class="head" x="16" y="26">${escapeHtml(head)}</text><text x="16" y="46">${escapeHtml(where)}</text>
-${place(declarationPlot(report), 62)}
-${place(tracePlot(report), 62 + HEIGHT)}
+${place(declarationPlot(report, WIDTH), 62)}
+${place(tracePlot(report, WIDTH), 62 + HEIGHT)}
 </svg>
 `;
 }
 
-function declarationPlot({ curve, verdictsExpected }: LoadTestReport): string {
+function declarationPlot({ curve, verdictsExpected }: LoadTestReport, width: number): string {
   const points = curve.map(([ms, verdicts]) => [ms, (100 * verdicts) / Math.max(1, verdictsExpected)] as const);
-  return plot([{ style: 'a', points }], 'ms since the kill', '% of all dead declarations', 0, 100);
+  return plot([{ style: 'a', points }], 'ms since the kill', '% of all dead declarations', 0, 100, width);
 }
 
-function tracePlot({ trace, nodes }: LoadTestReport): string {
+function tracePlot({ trace, nodes }: LoadTestReport, width: number): string {
   const fromMs = trace[0]?.[0] ?? 0;
   const least = trace.map(([ms, min]) => [(ms - fromMs) / 1000, Number.isFinite(min) ? min : 0] as const);
   const most = trace.map(([ms, , , max]) => [(ms - fromMs) / 1000, max] as const);
@@ -119,7 +158,7 @@ function tracePlot({ trace, nodes }: LoadTestReport): string {
     { style: 'a', label: 'most at any node', points: most },
     { style: 'b', label: 'fewest at any node', points: least },
   ] as const;
-  return plot(lines, 'seconds', 'members seen alive', bottom, nodes);
+  return plot(lines, 'seconds', 'members seen alive', bottom, nodes, width);
 }
 
 function spread({ mean, p99, max }: LoadTestReport['perNode']['packets']): string {

@@ -68,6 +68,8 @@ export interface Progress {
 const BYTES_PER_ROW = 52;
 const ZONE_BYTES_PER_ROW = 7;
 const BYTES_PER_NODE = 40_000;
+/** What a run with a few nodes adds to the process. It fits into a container that is smaller than the estimate's reserve. */
+const SMALLEST_RUN_BYTES = 32 * 2 ** 20;
 const SAMPLE_MS = 1000;
 const RESET_MS = 250;
 /** V8 makes a semi-space a third of this. */
@@ -105,9 +107,13 @@ function bytesPerRow(hasZones: boolean): number {
   return BYTES_PER_ROW + (hasZones ? ZONE_BYTES_PER_ROW : 0);
 }
 
+function bytesOfNodes(nodes: number, hasZones: boolean): number {
+  return nodes * nodes * bytesPerRow(hasZones) + nodes * BYTES_PER_NODE;
+}
+
 /** Approximate memory for this many nodes, bytes. */
 export function estimateBytes(nodes: number, hasZones = false): number {
-  return nodes * nodes * bytesPerRow(hasZones) + nodes * BYTES_PER_NODE + 150 * 2 ** 20;
+  return bytesOfNodes(nodes, hasZones) + 150 * 2 ** 20;
 }
 
 export function scenarioOf(name: string): Scenario {
@@ -121,20 +127,29 @@ export function scenarioOf(name: string): Scenario {
   return found;
 }
 
-/** Throws ERR_ARGUMENT_INVALID with the estimate when this machine does not have enough memory. */
-export function checkMemory(nodes: number, platform = process.platform, hasZones = false): void {
+/**
+ * Throws ERR_ARGUMENT_INVALID with the estimate when this machine does not have enough memory. `containerBytes` is what
+ * is free below the limit of a container.
+ */
+export function checkMemory(
+  nodes: number,
+  platform = process.platform,
+  hasZones = false,
+  containerBytes = Number.POSITIVE_INFINITY,
+): void {
   // On macOS, use a share of the total memory. That system keeps hardly any page free, and does not report the pages
   // that it could reclaim.
-  const available = platform === 'darwin' ? DARWIN_SHARE * totalmem() : freemem();
+  const machineBytes = platform === 'darwin' ? DARWIN_SHARE * totalmem() : freemem();
   const needed = estimateBytes(nodes, hasZones);
+  if (needed <= machineBytes && bytesOfNodes(nodes, hasZones) + SMALLEST_RUN_BYTES <= containerBytes) return;
+  const available = Math.min(machineBytes, containerBytes);
   const gib = (bytes: number): string => (bytes / 2 ** 30).toFixed(1);
-  if (needed > available) {
-    const fits = Math.floor(Math.sqrt(Math.max(0, available - 200 * 2 ** 20) / (bytesPerRow(hasZones) + 4)));
-    throw new HearsayError(
-      'ERR_ARGUMENT_INVALID',
-      `nodes: ${nodes} take about ${gib(needed)} GiB, and ${gib(available)} GiB are free here; about ${fits} would fit`,
-    );
-  }
+  const place = containerBytes < machineBytes ? 'in this container' : 'here';
+  const fits = Math.floor(Math.sqrt(Math.max(0, available - 200 * 2 ** 20) / (bytesPerRow(hasZones) + 4)));
+  throw new HearsayError(
+    'ERR_ARGUMENT_INVALID',
+    `nodes: ${nodes} take about ${gib(needed)} GiB, and ${gib(available)} GiB are free ${place}${fits > 0 ? `; about ${fits} would fit` : ''}`,
+  );
 }
 
 export async function runLoadTest(options: LoadTestOptions): Promise<LoadTestReport> {

@@ -33,6 +33,12 @@ function test(options: Partial<LoadTestOptions>, run = runLoadTest): Promise<Loa
   });
 }
 
+function pageOf(report: LoadTestReport, more = {}): string {
+  const settings = { tuning: {}, keys: false, zones: 0, settleMs: 1000, rehearsal: false, maxP99: undefined };
+  const origin = { commandLine: 'hearsay loadtest', version: '1.0.0', backend: 'js', where: '' };
+  return htmlReport(report, { ...settings, ...origin, problem: problemOf(report), ...more });
+}
+
 describe('a load test', () => {
   it.each(nativeUdp() ? (['dgram', 'batched'] as const) : (['dgram'] as const))(
     'a load test counts every dead declaration about killed nodes (%s sockets)',
@@ -43,7 +49,7 @@ describe('a load test', () => {
       expect(report.every?.max).toBeGreaterThanOrEqual(report.first?.max ?? 0);
       expect(report.perNode.packets.mean).toBeGreaterThan(1);
       expect(report.curve.at(-1)?.[1]).toBe(4 * 36);
-      const html = htmlReport(report, 'here & now.', 'native');
+      const html = pageOf(report, { where: 'here & now.', backend: 'native' });
       expect(html).toContain('here &#38; now.');
       expect(html).toContain('<li>compression: off</li>');
       expect(html.includes('<li>sockets: ')).toBe(udp === 'batched');
@@ -91,6 +97,7 @@ describe('a load test', () => {
     expect(report.broadcasts?.copies).toBeLessThanOrEqual(copiesMax);
     expect(report.broadcasts?.known?.max).toBeGreaterThanOrEqual(report.broadcasts?.arrivals?.p50 ?? Infinity);
     expect(problemOf(report)).toBeUndefined();
+    expect(pageOf(report)).toContain('<td>every other node has it (78 of 78)</td>');
   });
 
   it('nodes that were declared dead refute that, and then the cluster is idle again', async () => {
@@ -127,7 +134,7 @@ describe('a load test', () => {
     });
     expect(Math.min(...report.trace.map(([, least]) => least))).toBe(10);
     expect(report).toMatchObject({ live: 20, areAllAgreed: true });
-    expect(htmlReport(report, '', 'js')).toMatch(/split after<.td><td>[\d.]+ s.*again after<.td><td>[\d.]+ s/s);
+    expect(pageOf(report)).toMatch(/split after<.td><td>[\d.]+ s.*again after<.td><td>[\d.]+ s/s);
   });
 
   it('a load test refuses unknown and impossible options before it starts', () => {
@@ -163,7 +170,7 @@ describe('a simulated load test', () => {
     });
     expect(a.every?.p50).toBeGreaterThan(100);
     expect([a.every, a.perNode, a.trace]).toEqual([b.every, b.perNode, b.trace]);
-    const html = htmlReport(a, '', 'js');
+    const html = pageOf(a);
     expect(html).toMatch(/<h1>.*, TypeScript backend<\/h1>.*>most at any node<.*>fewest at any node</s);
     expect(html).toContain('<p class="note">simulated, seed 1,');
     // A simulated run says nothing about the machine, and has no complaints.
@@ -180,7 +187,7 @@ describe('a simulated load test', () => {
     expect(report).toMatchObject({ live: 36, seen: { min: 40, max: 40 }, areAllAgreed: false });
     expect(problemOf({ ...report, verdictsExpected: 0 })).toBe('in the end, not all nodes see exactly the live ones');
     expect(problemOf(report)).toBe('144 dead declarations are missing');
-    const html = htmlReport(report, '', 'js');
+    const html = pageOf(report);
     expect(html).toContain('<p class="bad">144 dead declarations are missing.</p>');
     expect(html).toContain('<td>36; 40</td>');
   });
