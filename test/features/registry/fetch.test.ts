@@ -5,6 +5,7 @@ import { getEventListeners } from 'node:events';
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import net from 'node:net';
 import { text } from 'node:stream/consumers';
+import { finished } from 'node:stream/promises';
 import { runInNewContext } from 'node:vm';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { freePort } from '../../../scripts/programs.mjs';
@@ -370,6 +371,46 @@ describe('registry.fetch', () => {
       expect(await sickCalls()).toBe(1);
     },
   );
+
+  it.each([
+    ['resets a body that is being read', 'resetAndDestroy', true, 1],
+    ['closes a body that is being read', 'destroy', true, 1],
+    ['closes bodies before they are read', 'destroy', false, 5],
+  ])('ejects an instance that %s', LONG, async (_, end, isRead, count) => {
+    let open: ServerResponse;
+    const sick: Handler = (_, response) => {
+      open = response;
+      response.writeHead(206).write('a part');
+    };
+    const { fetch, seen } = await service(sick, answers);
+    for (let i = 0; i < 40; i++) {
+      const response = await fetch(WEB);
+      if (response.status !== 206) await response.text();
+      else {
+        const ended = isRead ? response.text() : finished(response.body);
+        open.socket[end]();
+        await expect(ended).rejects.toThrow();
+      }
+      await new Promise(setImmediate);
+    }
+    expect(seen.filter((line) => line.startsWith('n0'))).toHaveLength(count);
+  });
+
+  it.each(['aborts', 'cancels'])('keeps calling an instance whose event streams the caller %s', LONG, async (how) => {
+    const streams: Handler = (_, response) => response.write('data: 1\n\n');
+    const { fetch, seen } = await service(streams, answers);
+    for (let i = 0; i < 80; i++) {
+      const controller = new AbortController();
+      const reader = (await fetch(WEB, { signal: controller.signal })).body.getReader();
+      await reader.read();
+      // This reason looks like a network error.
+      const reason = new TypeError('enough', { cause: { code: 'ECONNRESET' } });
+      if (how === 'aborts') controller.abort(reason);
+      else await reader.cancel(reason);
+      await new Promise(setImmediate);
+    }
+    expect(seen.filter((line) => line.startsWith('n0')).length).toBeGreaterThan(15);
+  });
 
   it('ejects no instance for sporadic 5xx, and at most half of them when all answer 5xx', LONG, async () => {
     let calls = 0;

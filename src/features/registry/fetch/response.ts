@@ -2,7 +2,7 @@ import { finished } from 'node:stream';
 import { globalFetch } from './global-fetch.ts';
 import { fetchFailed } from './request.ts';
 
-type BodyListener = (wasReading: boolean) => void;
+type BodyListener = (wasReading: boolean, error?: unknown) => void;
 
 const unread = new FinalizationRegistry<BodyListener>((listener) => listener(false));
 
@@ -14,9 +14,9 @@ export function afterBody({ body }: Response, listener: BodyListener): void {
   }
   unread.register(body, listener, listener);
   // finished() accepts web streams too, and does not lock them.
-  finished(body as unknown as NodeJS.ReadableStream, () => {
+  finished(body as unknown as NodeJS.ReadableStream, (error) => {
     unread.unregister(listener);
-    listener(body.locked);
+    listener(body.locked, error);
   });
 }
 

@@ -173,14 +173,18 @@ export class ServiceFetch {
       return;
     }
     // Record a success now, because the caller may never read the body. That resets the instance's count of consecutive
-    // failures, so keep the old count in `streak`. If reading the body times out later, restore the count plus one.
+    // failures, so keep the old count in `streak`. If the body fails later, restore the count plus one.
     const streak = this.#outliers.succeeded(call);
     // The call is load until its body ends. An unread body ends only when it is garbage-collected, which says nothing
     // about the instance.
     unlessReading(response, call.ok);
-    afterBody(response, (wasReading) => {
+    afterBody(response, (wasReading, error) => {
       release();
-      if (wasReading && signal?.reason?.name === 'TimeoutError')
+      // Programs end an event stream by aborting or cancelling its body, which says nothing about the instance.
+      const isBroken = error !== undefined && !signal?.aborted && failureOf(error) !== 'caller';
+      if (isBroken && wasReading) call.failed();
+      // A body may break before its reader begins, but a healthy instance also gives up on one that nobody reads.
+      else if (isBroken || (wasReading && signal?.reason?.name === 'TimeoutError'))
         this.#outliers.failed(call, upstream.candidates(), streak + 1);
       else call.ok();
     });
