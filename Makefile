@@ -182,7 +182,7 @@ pubsub: build out/pubsub/package.json ## Topics beside Redis and NATS (7 minutes
 jobs: build out/pubsub/package.json ## Jobs beside a queue group of NATS (3 minutes; needs nats-server)
 	@NODE_OPTIONS=--expose-gc $(NODE_TS) bench/jobs/main.ts $(ARGS)
 
-socket-io: build ## The Socket.IO adapter beside that for Redis (3 minutes; needs redis-server)
+socket-io: build ## The Socket.IO adapter beside that for Redis (5 minutes; needs redis-server)
 	@node scripts/interop.mjs --prepare adapters
 	@$(NODE_TS) bench/socket-io.ts $(ARGS)
 

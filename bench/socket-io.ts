@@ -5,6 +5,7 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { ROOT } from '../scripts/chaos/project.ts';
 import { methodLine, writeBetween } from '../scripts/markers.mjs';
 import { freePort } from '../scripts/programs.mjs';
@@ -19,6 +20,9 @@ const ROUNDS = sized(3, 1);
 const PAYLOAD_BYTES = 100;
 /** A load that has not arrived after this time counts as lost, ms. */
 const LIMIT_MS = 60_000;
+const IDLE_NAMESPACES = sized(5000, 10);
+/** A namespace is idle 10 s after its last message. The measurement covers whole heartbeat intervals. */
+const IDLE = { settleMs: sized(20_000, 10), measuredMs: sized(30_000, 10) };
 
 interface Load {
   readonly events: number;
@@ -42,11 +46,14 @@ interface Result {
 }
 
 interface Contender {
+  readonly servers: readonly Remote[];
   readonly sender: Remote;
   readonly clients: Remote;
   /** The processes whose CPU time counts. */
   readonly pids: readonly number[];
   readonly results: Record<keyof typeof LOADS, Result[]>;
+  /** CPU time per server and second while nothing happens, ms: with one namespace, then with IDLE_NAMESPACES more. */
+  readonly idleMs: number[];
 }
 
 const project = new Project(join(ROOT, 'out/interop/adapters'));
@@ -66,6 +73,7 @@ try {
     for (const contender of contenders)
       for (const name of ['light', 'steady', 'flood'] as const)
         contender.results[name].push(await measure(contender, LOADS[name]));
+  for (const count of [0, IDLE_NAMESPACES]) await Promise.all(contenders.map((one) => measureIdle(one, count)));
   const lines = await report(contenders);
   console.log(lines.join('\n'));
   if (process.argv.includes('--write')) writeBetween('docs/performance.md', 'socket-io', lines);
@@ -96,7 +104,7 @@ async function startContender(carrier: number | string): Promise<Contender> {
   }, ports.slice(1));
   while ((await sender.call(async ({ io }) => (await io.in('room').fetchSockets()).length)) < 2);
   const pids = [...servers.map(({ child }) => child.pid), ...(carrier === redisPort ? [redis.pid] : [])] as number[];
-  return { sender, clients, pids, results: { light: [], steady: [], flood: [] } };
+  return { servers, sender, clients, pids, idleMs: [], results: { light: [], steady: [], flood: [] } };
 }
 
 /** Runs in a server's process. */
@@ -167,6 +175,19 @@ async function measure({ sender, clients, pids }: Contender, load: Load): Promis
   return { ...result, cpuUs: (cpuUsOf(pids) - beforeUs) / load.events };
 }
 
+async function measureIdle({ servers, pids, idleMs }: Contender, namespaces: number): Promise<void> {
+  for (const server of servers)
+    await server.call(({ io }, count: number) => {
+      // The Redis adapter adds listeners to its clients for each namespace.
+      process.removeAllListeners('warning');
+      for (let i = 0; i < count; i++) io.of(`/idle-${i}`);
+    }, namespaces);
+  await sleep(IDLE.settleMs);
+  const beforeUs = cpuUsOf(pids);
+  await sleep(IDLE.measuredMs);
+  idleMs.push((cpuUsOf(pids) - beforeUs) / IDLE.measuredMs / servers.length);
+}
+
 async function report(contenders: readonly Contender[]): Promise<string[]> {
   const figure = ({ results }: Contender, load: keyof typeof LOADS, field: keyof Result, digits = 0): string => {
     const value = median(results[load].map((result) => result[field]));
@@ -188,6 +209,9 @@ async function report(contenders: readonly Contender[]): Promise<string[]> {
     row('latency at 10,000 events/s, p50 / p99, ms', latency('steady')),
     row('CPU per event at 50 events/s, servers and broker, µs', (one) => figure(one, 'light', 'cpuUs')),
     row('CPU per event at 10,000 events/s, µs', (one) => figure(one, 'steady', 'cpuUs')),
+    row(`CPU per idle server with 1 / ${IDLE_NAMESPACES.toLocaleString('en')} namespaces, ms/s`, ({ idleMs }) =>
+      idleMs.map((ms) => ms.toFixed(1)).join(' / '),
+    ),
     row('events lost or out of order, all rounds', ({ results }) =>
       Object.values(results)
         .flat()

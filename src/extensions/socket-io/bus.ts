@@ -3,13 +3,14 @@ import { Throttle } from '../../core/util/rate-limit.ts';
 import type { Cluster, Logger, Member, TopicMessage } from '../../index.ts';
 import { type Batch, type Entry, type Envelope, encodeBatch, entryOf, parseBatch } from './batch.ts';
 import { BATCH_MS, EntryBatcher } from './batcher.ts';
+import { Heartbeats, type Sweepable } from './heartbeats.ts';
 import { Servers } from './servers.ts';
 
 /** Each kind of problem is reported at most once in this time, with a count, ms. */
 const WARN_MS = 10_000;
 
 /** The adapter of one namespace, as the bus sees it. */
-export interface Endpoint {
+export interface Endpoint extends Sweepable {
   receive(member: string, message: Envelope): void;
   /** Announces this server to the others. */
   announce(): void;
@@ -26,6 +27,7 @@ export interface BusOptions {
 /** Carries the messages of all namespaces of one Socket.IO server over a topic. */
 export class Bus {
   readonly servers: Servers;
+  readonly heartbeats: Heartbeats;
   readonly #cluster: Cluster;
   readonly #topic: string;
   readonly #logger: Pick<Logger, 'warn'> | undefined;
@@ -51,6 +53,10 @@ export class Bus {
     this.#toAll = new EntryBatcher(this.#batchMs, (entries) => this.#sendToAll(via, entries));
     const unsubscribe = cluster.subscribe(topic, (message) => this.#receive(message));
     this.servers = new Servers(cluster, topic);
+    this.heartbeats = new Heartbeats(() => {
+      if (cluster.isStopped) this.heartbeats.stop();
+      else this.#endpoints.values().next().value?.announce();
+    });
     const announce = (): void => {
       for (const endpoint of this.#endpoints.values()) endpoint.announce();
     };
@@ -70,6 +76,7 @@ export class Bus {
     this.#stop = () => {
       unsubscribe();
       this.servers.stop();
+      this.heartbeats.stop();
       cluster.off('join', greet).off('rejoined', announce).off('dead', drop).off('leave', drop);
       onStop();
     };
@@ -82,6 +89,7 @@ export class Bus {
   /** Removes a namespace's endpoint. It first sends all waiting messages, because the process may be about to leave. */
   detach(namespace: string, endpoint: Endpoint): void {
     for (const batcher of [this.#toAll, ...this.#toOne.values()]) batcher.flush();
+    this.heartbeats.forget(endpoint);
     if (this.#endpoints.get(namespace) !== endpoint) return;
     this.#endpoints.delete(namespace);
     if (this.#endpoints.size === 0) this.#stop();

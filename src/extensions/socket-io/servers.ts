@@ -9,9 +9,9 @@ import type { Envelope } from './batch.ts';
  * to requests for namespaces that it does not have. A server of version 0.1.2 has a separate id for each namespace, so
  * it is tracked only by the adapter of that namespace.
  */
-const SERVER_ID = /^server-[\da-f]{8}$/;
+export const SERVER_ID = /^server-[\da-f]{8}$/;
 /** A server that is silent for this long is assumed to have closed, ms. Servers send a heartbeat every 5 s. */
-const SILENCE_MS = 10_000;
+export const SILENCE_MS = 10_000;
 /** The longest time that a new server delays its requests while it discovers the other servers, ms. */
 const DISCOVERY_MS = 2000;
 

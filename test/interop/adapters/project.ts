@@ -11,7 +11,7 @@ import { stopChild } from '../children.ts';
 export const run = promisify(execFile);
 export const POLL = { timeout: 30_000, interval: 20 };
 export const MAJORS = [20, 22, 24] as const;
-const PROGRAMS = ['fake-timers.cjs', 'remote.mjs', 'shared-port.mjs', 'tracing.mjs', 'under-jest.cjs'];
+const PROGRAMS = ['emitter.mjs', 'fake-timers.cjs', 'remote.mjs', 'shared-port.mjs', 'tracing.mjs', 'under-jest.cjs'];
 
 // biome-ignore lint/suspicious/noExplicitAny: Socket.IO and grpc-js are not installed where this is compiled.
 export type Untyped = any;

@@ -193,6 +193,13 @@ export function describeSocketIo(project: Project): void {
       expect(misplaced).toEqual(clients.map(() => [20_000, -1]));
     });
 
+    it.each(['broadcast', 'publish'])('a script that only emits via %s() exits, and its events arrive', async (via) => {
+      const [seed, namespace] = await first.call(({ cluster, nsp }) => [cluster.self.address, nsp.name]);
+      const script = project.start(process.execPath, ['emitter.mjs', seed, namespace, via]);
+      expect([await script.exit, script.output]).toEqual([0, '']);
+      await expect.poll(() => heard, POLL).toEqual(clients.map(() => [1, 2]));
+    });
+
     it('requests stop waiting for a server that closes or is killed, before their timeout', async () => {
       const replies = first.call(({ nsp }) => nsp.serverSideEmitWithAck('unanswered'));
       await servers[1].call(({ io }) => io.close());

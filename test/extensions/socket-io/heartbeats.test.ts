@@ -1,0 +1,72 @@
+// @module-tag long
+// What the adapter sends while nothing happens, and whom it still counts, in virtual time.
+import { Simulation } from 'hearsay/sim';
+import { createAdapter } from 'hearsay/socket.io';
+import { MessageType } from 'socket.io-adapter';
+import { expect, test, vi } from 'vitest';
+import { encodeBatch, entryOf, parseBatch } from '../../../src/extensions/socket-io/batch.ts';
+
+const ALL = { rooms: new Set(), except: new Set() };
+
+/** n0 and n1 have a server with these namespaces. `sent` lists the namespaces of the messages of n0. */
+async function start(names: string[]) {
+  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'setInterval', 'clearInterval', 'performance', 'Date'] });
+  const sim = new Simulation({ seed: 1, profile: 'lan', tick: (ms) => vi.advanceTimersByTime(ms), tickMs: 50 });
+  sim.addNodes(3);
+  sim.joinAll();
+  await sim.runAsync(2000);
+  const [a, b] = ['n0', 'n1'].map((member) => {
+    const [adapterOf, server] = [createAdapter(sim.cluster(member), { logger: { warn() {} } }), { opts: {} }];
+    return names.map((name) => adapterOf({ name, server, sockets: new Map() }));
+  });
+  const sent: string[] = [];
+  sim.cluster('n2').subscribe('socket.io', ({ from, data }) => {
+    if (from === 'n0') sent.push(...parseBatch(data).messages.map(({ nsp }) => nsp));
+  });
+  await sim.runAsync(17_000);
+  sent.length = 0;
+  return { sim, a, b, sent };
+}
+
+test('idle namespaces have no timers and send nothing', async () => {
+  const { sim, sent } = await start(['/', ...Array.from({ length: 200 }, (_, i) => `/${i}`)]);
+  await sim.runAsync(20_000);
+  expect([sent, vi.getTimerCount()]).toEqual([Array(4).fill('/'), 2]);
+  await Promise.all(['n0', 'n1'].map((name) => sim.cluster(name).leave()));
+  await sim.runAsync(6000);
+  expect(vi.getTimerCount()).toBe(0);
+});
+
+test('a server counts in an idle namespace until it has been silent for 10 s, and again when it is back', async () => {
+  const { sim, a, b } = await start(['/', '/idle']);
+  expect(await b[1].serverCount()).toBe(2);
+  const muted = vi.spyOn(sim.cluster('n0'), 'broadcast').mockResolvedValue(undefined);
+  vi.spyOn(sim.cluster('n0'), 'send').mockResolvedValue(undefined);
+  const { nowMs } = sim;
+  const fetched = b[1].fetchSockets({ ...ALL, flags: { timeout: 60_000 } }).then(() => sim.nowMs - nowMs);
+  await sim.runAsync(12_000);
+  expect([(await fetched) < 11_500, await b[1].serverCount()]).toEqual([true, 1]);
+  muted.mockRestore();
+  await sim.runAsync(7000);
+  expect([await a[1].serverCount(), await b[1].serverCount()]).toEqual([2, 2]);
+});
+
+test('a long request times out when the response of a live server is lost', async () => {
+  const { sim, b } = await start(['/', '/idle']);
+  vi.spyOn(sim.cluster('n0'), 'send').mockResolvedValue(undefined);
+  const fetched = b[1].fetchSockets({ ...ALL, flags: { timeout: 30_000 } }).catch(String);
+  await sim.runAsync(31_000);
+  expect(await fetched).toContain('timeout reached');
+});
+
+test('a server of 0.1.2, which counts per namespace, gets heartbeats in its namespace', async () => {
+  const { sim, a, sent } = await start(['/', '/old']);
+  const heartbeat = entryOf({ type: MessageType.HEARTBEAT, uid: '0123456789abcdef', nsp: '/old' });
+  for (let i = 1; i <= 4; i++) {
+    void sim.cluster('n2').broadcast(encodeBatch('old', i, [heartbeat]), { topic: 'socket.io', order: 'sender' });
+    await sim.runAsync(5000);
+    expect([sent.splice(0).includes('/old'), await a[1].serverCount()]).toEqual([true, 3]);
+  }
+  await sim.runAsync(7000);
+  expect(await a[1].serverCount()).toBe(2);
+});
