@@ -138,6 +138,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
   #bridge: Bridge | undefined;
   #stopping: Promise<void> | undefined;
   #leaving: Promise<void> | undefined;
+  readonly #beforeLeave = new Set<() => void>();
   #shutdown: Promise<void> | undefined;
   /** The statistics, requested just before the node stops, so that stats() keeps working afterwards. */
   #lastStats: Promise<ClusterStats> | undefined;
@@ -738,8 +739,15 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
     if (rejectOnLoss) this.#shards.assertNoLoss();
   }
 
+  /** @internal Lets an extension send what it still holds when this member leaves. Returns a function that undoes it. */
+  beforeLeave(send: () => void): () => void {
+    this.#beforeLeave.add(send);
+    return () => void this.#beforeLeave.delete(send);
+  }
+
   #leave(timeoutMs: number, lingerMs: number, workMs: number): Promise<void> {
     if (this.#stopping) return this.#stopping;
+    for (const send of this.#beforeLeave) send();
     this.#beginEnd();
     this.#leaving ??= leave(this.#ending, timeoutMs, lingerMs, workMs);
     return this.#leaving;

@@ -73,7 +73,9 @@ export class Bus {
       this.#drop(name);
     };
     cluster.on('join', greet).on('rejoined', announce).on('dead', drop).on('leave', drop);
+    const forgetLeave = cluster.beforeLeave(() => this.#flush());
     this.#stop = () => {
+      forgetLeave();
       unsubscribe();
       this.servers.stop();
       this.heartbeats.stop();
@@ -88,7 +90,7 @@ export class Bus {
 
   /** Removes a namespace's endpoint. It first sends all waiting messages, because the process may be about to leave. */
   detach(namespace: string, endpoint: Endpoint): void {
-    for (const batcher of [this.#toAll, ...this.#toOne.values()]) batcher.flush();
+    this.#flush();
     this.heartbeats.forget(endpoint);
     if (this.#endpoints.get(namespace) !== endpoint) return;
     this.#endpoints.delete(namespace);
@@ -114,6 +116,10 @@ export class Bus {
     const [code, message] = ['HEARSAY_SOCKET_IO', `Socket.IO adapter: ${problem} (${count} so far): ${detail}`];
     if (this.#logger) this.#logger.warn({ code, cluster: this.#cluster.name, count }, message);
     else process.emitWarning(message, { type: 'HearsayWarning', code });
+  }
+
+  #flush(): void {
+    for (const batcher of [this.#toAll, ...this.#toOne.values()]) batcher.flush();
   }
 
   #sendToAll(via: BusOptions['via'], entries: readonly Entry[]): void {

@@ -131,6 +131,21 @@ describe.each(['broadcast', 'publish'] as const)('the Socket.IO adapter via %s()
     expect(batches).toBeLessThan(20);
   });
 
+  it('sends the events that wait for their batch before its member leaves', LONG, async () => {
+    const [a, b] = await startNodes(['a', 'b']);
+    const [one, two] = [serve(a), serve(b)];
+    await b.subscribed();
+    await expect.poll(() => one.adapter.serverCount(), POLL).toBe(2);
+    const sent = vi.spyOn(a, via);
+    one.adapter.serverSideEmit([1]);
+    await Promise.resolve();
+    one.adapter.serverSideEmit([2]);
+    const left = a.leave();
+    expect(parseBatch(sent.mock.lastCall[via === 'publish' ? 1 : 0])?.messages.at(-1).data.packet).toEqual([2]);
+    await left;
+    await expect.poll(() => two.events, POLL).toEqual([1, 2]);
+  });
+
   it('warns of an invalid batch, of missed batches, and of events that it cannot serialize or send', LONG, async () => {
     const [a, b] = await startNodes(['a', 'b']);
     const { adapter, events, warnings } = serve(b);
