@@ -53,10 +53,7 @@ export class Bus {
     this.#toAll = new EntryBatcher(this.#batchMs, (entries) => this.#sendToAll(via, entries));
     const unsubscribe = cluster.subscribe(topic, (message) => this.#receive(message));
     this.servers = new Servers(cluster, topic);
-    this.heartbeats = new Heartbeats(() => {
-      if (cluster.isStopped) this.heartbeats.stop();
-      else this.#endpoints.values().next().value?.announce();
-    });
+    this.heartbeats = new Heartbeats(() => (cluster.isStopped ? this.heartbeats.stop() : this.#beat()));
     const announce = (): void => {
       for (const endpoint of this.#endpoints.values()) endpoint.announce();
     };
@@ -116,6 +113,13 @@ export class Bus {
     const [code, message] = ['HEARSAY_SOCKET_IO', `Socket.IO adapter: ${problem} (${count} so far): ${detail}`];
     if (this.#logger) this.#logger.warn({ code, cluster: this.#cluster.name, count }, message);
     else process.emitWarning(message, { type: 'HearsayWarning', code });
+  }
+
+  /** The heartbeat gets a batch of its own, because a batch that closes a namespace is no sign of life. */
+  #beat(): void {
+    this.#toAll.flush();
+    this.#endpoints.values().next().value?.announce();
+    this.#toAll.flush();
   }
 
   #flush(): void {

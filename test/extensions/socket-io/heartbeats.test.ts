@@ -15,17 +15,18 @@ async function start(names: string[]) {
   sim.addNodes(3);
   sim.joinAll();
   await sim.runAsync(2000);
-  const [a, b] = ['n0', 'n1'].map((member) => {
+  const [atA, atB] = ['n0', 'n1'].map((member) => {
     const [adapterOf, server] = [createAdapter(sim.cluster(member), { logger: { warn() {} } }), { opts: {} }];
-    return names.map((name) => adapterOf({ name, server, sockets: new Map() }));
+    return (name: string) => adapterOf({ name, server, sockets: new Map() });
   });
+  const [a, b] = [names.map(atA), names.map(atB)];
   const sent: string[] = [];
   sim.cluster('n2').subscribe('socket.io', ({ from, data }) => {
     if (from === 'n0') sent.push(...parseBatch(data).messages.map(({ nsp }) => nsp));
   });
   await sim.runAsync(17_000);
   sent.length = 0;
-  return { sim, a, b, sent };
+  return { sim, a, b, atA, sent };
 }
 
 test('idle namespaces have no timers and send nothing', async () => {
@@ -49,6 +50,14 @@ test('a server counts in an idle namespace until it has been silent for 10 s, an
   muted.mockRestore();
   await sim.runAsync(7000);
   expect([await a[1].serverCount(), await b[1].serverCount()]).toEqual([2, 2]);
+});
+
+test('a server that closes a namespace in each of its batches still counts in the idle ones', async () => {
+  const { sim, b, atA } = await start(['/', '/idle']);
+  let count = 0;
+  setInterval(() => atA(`/short-${count++}`).close(), 50);
+  await sim.runAsync(25_000);
+  expect(await b[1].serverCount()).toBe(2);
 });
 
 test('a long request times out when the response of a live server is lost', async () => {
