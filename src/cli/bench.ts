@@ -143,8 +143,9 @@ async function measureKernels(filter: string, backends: readonly Backend[], flag
 async function measureLoad({ nodes, loadRounds }: BenchFlags, warnings: string[]): Promise<LoadRound[]> {
   const rounds: LoadRound[] = [];
   try {
+    // Only before the first round, because the process keeps much of its memory for the next.
+    if (loadRounds > 0) checkMemory(nodes, process.platform, false, containerLimits().freeBytes);
     for (let round = 1; round <= loadRounds; round++) {
-      checkMemory(nodes, process.platform, false, containerLimits().freeBytes);
       for (const backend of round % 2 === 1 ? (['native', 'js'] as const) : (['js', 'native'] as const)) {
         complain(`load test ${rounds.length + 1}/${2 * loadRounds}: ${backend}`, '  ');
         const result = await loadRound(backend, nodes, round);
