@@ -357,8 +357,8 @@ class UdpSocket : public Handle<UdpSocket> {
         return;
       }
       // libuv stops polling a descriptor that reports an error. On a datagram socket the error is an ICMP refusal or a
-      // temporary fault of the network device, so restart polling. A broken descriptor makes the callback's receive call
-      // fail. The restart makes no system call, and fails only if another handle polls the same descriptor.
+      // temporary fault of the network device, so restart polling. A broken descriptor makes the callback's receive
+      // call fail. The restart makes no system call, and fails only if another handle polls the same descriptor.
       state->notify(UV_READABLE | UV_PRIORITIZED);
       if (state->closing) return;
       if (uv_poll_start(state->poll(), state->events, &on_poll) != 0) state->notify(kEventBroken);

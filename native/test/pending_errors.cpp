@@ -1,5 +1,5 @@
-// Uses a UdpSocket on loopback while errors of earlier datagrams are pending, and prints what happens. Two ICMP messages
-// cannot be timed to arrive between two calls, so sendmmsg() is replaced by one that fails on request.
+// Uses a UdpSocket on loopback while errors of earlier datagrams are pending, and prints what happens. Two ICMP
+// messages cannot be timed to arrive between two calls, so sendmmsg() is replaced by one that fails on request.
 #include <poll.h>
 #include <sys/syscall.h>
 

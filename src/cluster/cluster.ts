@@ -739,7 +739,9 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
     if (rejectOnLoss) this.#shards.assertNoLoss();
   }
 
-  /** @internal Lets an extension send what it still holds when this member leaves. Returns a function that undoes it. */
+  /**
+   * @internal Lets an extension send what it still holds when this member leaves. Returns a function that undoes it.
+   */
   beforeLeave(send: () => void): () => void {
     this.#beforeLeave.add(send);
     return () => void this.#beforeLeave.delete(send);

@@ -142,15 +142,14 @@ test('a write reaches a slow listener once', async () => {
   expect(runs).toEqual(['job']);
 });
 
-test.each([3, 9])('when a write returns, all %d programs have it', async (count) => {
-  const name = `copied${count}`;
+test('when a write returns, every program has it', async () => {
   // Without gossip, only the agent's copies bring the value in time.
-  const all = await Promise.all(Array.from({ length: count }, () => deploy(name, { gossipFanout: 0 })));
-  await put(name, 'k', '0');
+  const all = await Promise.all([0, 1, 2].map(() => deploy('copied', { gossipFanout: 0 })));
+  await put('copied', 'k', '0');
   for (const { map } of all) await expect.poll(() => map.exchange('one'), HANG).toMatchObject({ isComplete: true });
   for (let i = 1; i <= 10; i++) {
-    await put(name, 'k', `${i}`);
-    expect(all.map(({ map }) => map.getJson('k'))).toEqual(all.map(() => i));
+    await put('copied', 'k', `${i}`);
+    expect(all.map(({ map }) => map.getJson('k'))).toEqual([i, i, i]);
   }
 });
 

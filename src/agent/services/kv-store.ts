@@ -23,7 +23,9 @@ const LIMITS = { records: 100_000, totalBytes: 64 << 20, valueBytes: VALUE_BYTES
 const WIDE_FLAGS = 0.5;
 /** How long the first request waits for the keys of the other members, ms. */
 const FIRST_MS = 2000;
-/** Up to this many other agents each get a copy of a write. All of them may write at once, so more would cost too much. */
+/**
+ * Up to this many other agents each get a copy of a write. All of them may write at once, so more would cost too much.
+ */
 const COPIES_MAX = 8;
 
 export interface KvEntry {

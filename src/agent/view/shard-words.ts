@@ -94,7 +94,10 @@ export function ownerless({ unavailable, hosts }: ShardsSummary): number {
   return unavailable - inHandoff.size;
 }
 
-/** Lists the problems of a set of shards. Any problem is in the dashboard's headline, and makes `hearsay shards` exit with 1. */
+/**
+ * Lists the problems of a set of shards. Any problem is in the dashboard's headline, and makes `hearsay shards` exit
+ * with 1.
+ */
 export function problemsOf(summary: ShardsSummary): string[] {
   return [...currentProblemsOf(summary), ...(summary.losses ? [`${summary.name} has lost state`] : [])];
 }

@@ -68,8 +68,8 @@ async function tokenOf({ httpTokenFile }: Pick<ClientFlags, 'httpTokenFile'>): P
 }
 
 /**
- * The signal of a command that prints until it is ended. It aborts at Ctrl-C, which does not count as a failure, and when
- * standard output can no longer be written.
+ * The signal of a command that prints until it is ended. It aborts at Ctrl-C, which does not count as a failure, and
+ * when standard output can no longer be written.
  */
 export function untilInterrupted(): AbortSignal {
   const controller = new AbortController();

@@ -37,7 +37,8 @@ export function systemClock(unref: boolean, hasRequests = true): Clock {
 
 /**
  * hearsay keeps working under a test's fake timers. Jest replaces only the global function. Vitest, Sinon and node:test
- * also replace that of node:timers. If they have done so before this import, the slower scheduler.yield() is still real.
+ * also replace that of node:timers. If they have done so before this import, the slower scheduler.yield() is still
+ * real.
  */
 const realImmediate: (run: () => void) => unknown =
   setImmediate.name === 'setImmediate' ? setImmediate : (run) => scheduler.yield().then(run);

@@ -68,7 +68,10 @@ export interface Progress {
 const BYTES_PER_ROW = 52;
 const ZONE_BYTES_PER_ROW = 7;
 const BYTES_PER_NODE = 40_000;
-/** What a run with a few nodes adds to the process. It fits into a container that is smaller than the estimate's reserve. */
+/**
+ * What a run with a few nodes adds to the process. It fits into a container that is smaller than the estimate's
+ * reserve.
+ */
 const SMALLEST_RUN_BYTES = 32 * 2 ** 20;
 const SAMPLE_MS = 1000;
 const RESET_MS = 250;
