@@ -8,6 +8,7 @@ import { Counts, Finding, REASONS } from './targets.mjs';
 
 const OPT_BYTES = 11;
 const DOMAINS = ['hearsay', 'consul'];
+const ZONES = [...DOMAINS, 'in-addr.arpa', 'ip6.arpa'];
 const QUESTIONS = [
   ['web.service.hearsay', 'A'],
   ['v2.Web.service.dc1.hearsay', 'SRV'],
@@ -90,7 +91,9 @@ export class DnsTarget {
       throw new Finding(`another program cannot read the answer ${answer.toString('hex')}: ${error.message}`, input);
     }
     if (packet.type !== 'response') throw new Finding('the answer is a question', input);
-    const strange = packet.authorities.find(({ name }) => !DOMAINS.includes(name.toLowerCase()));
+    const asked = `.${packet.questions[0]?.name.toLowerCase()}`;
+    const zone = ZONES.find((one) => asked.endsWith(`.${one}`));
+    const strange = packet.authorities.find(({ name }) => name.toLowerCase() !== zone);
     if (strange) throw new Finding(`the answer speaks for the domain ${strange.name}`, input);
     const result = answer[3] & 0xf;
     // It may have an OPT record (RFC 6891), but must not amplify.
