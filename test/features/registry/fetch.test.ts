@@ -372,11 +372,14 @@ describe('registry.fetch', () => {
     },
   );
 
-  it.each([
-    ['resets a body that is being read', 'resetAndDestroy', true, 1],
-    ['closes a body that is being read', 'destroy', true, 1],
-    ['closes bodies before they are read', 'destroy', false, 5],
-  ])('ejects an instance that %s', LONG, async (_, end, isRead, count) => {
+  // Bun does not tell that a body has failed in text(), and only Node notices it in one that nobody reads.
+  it
+    .skipIf('Bun' in globalThis)
+    .each([
+      ['resets a body that is being read', 'resetAndDestroy', true, 1],
+      ['closes a body that is being read', 'destroy', true, 1],
+      ...(IS_UNDICI ? [['closes bodies before they are read', 'destroy', false, 5]] : []),
+    ])('ejects an instance that %s', LONG, async (_, end, isRead, count) => {
     let open: ServerResponse;
     const sick: Handler = (_, response) => {
       open = response;

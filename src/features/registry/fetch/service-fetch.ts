@@ -181,7 +181,7 @@ export class ServiceFetch {
     afterBody(response, (wasReading, error) => {
       release();
       // Programs end an event stream by aborting or cancelling its body, which says nothing about the instance.
-      const isBroken = error !== undefined && !signal?.aborted && failureOf(error) !== 'caller';
+      const isBroken = error !== undefined && !signal?.aborted;
       if (isBroken && wasReading) call.failed();
       // A body may break before its reader begins, but a healthy instance also gives up on one that nobody reads.
       else if (isBroken || (wasReading && signal?.reason?.name === 'TimeoutError'))
