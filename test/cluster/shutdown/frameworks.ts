@@ -1,4 +1,4 @@
-// Programs with frameworks from npm.
+// Programs with frameworks from npm, or with a second loopback address.
 import { once } from 'node:events';
 import { text } from 'node:stream/consumers';
 import { slowHead } from './connections.ts';
@@ -153,6 +153,20 @@ export const FRAMEWORK_ROWS: Row[] = [
     },
     expected,
   })),
+  {
+    name: "a TCP server on another address of the server's port is left to its own entry",
+    program: `
+      const net = await import('node:net');
+      const server = await listen(http.createServer());
+      const { port } = server.address();
+      const other = net.createServer().listen(port, '127.0.0.2');
+      await once(other, 'listening');
+      const client = net.connect(port, '127.0.0.2');
+      await once(other, 'connection');
+      cluster.shutdownOnSignals({ close: [server, () => (log(other.listening), client.destroy())] });`,
+    observe: (scene) => scene.ending(),
+    expected: clean('true'),
+  },
   ...[
     ['SIGTERM', 'hearsay: another SIGTERM has come, and the shutdown goes on; SIGINT would end it at once'],
     ['SIGINT'],

@@ -211,6 +211,23 @@ export const WORK_ROWS: Row[] = [
     },
   },
   {
+    name: "after the program's own listener for uncaught errors has gone, a further error ends no shutdown",
+    program: `
+      process.once('uncaughtException', () => log('own'));
+      const fail = () => (void pool.query(), sleep(50));
+      cluster.shutdownOnSignals({ close: [pool.end, fail, fail, () => log('saved')] });`,
+    observe: (scene) => scene.ending(),
+    expected: {
+      ...clean(
+        'pool ended',
+        'own',
+        'hearsay: the program has failed during the end of this node: Error: the pool has ended',
+        'saved',
+      ),
+      code: 1,
+    },
+  },
+  {
     name: "a listener for uncaught errors that exits only when it is alone, like Sentry's, still does",
     program: `
       process.on('uncaughtException', ({ message }) => process.listenerCount('uncaughtException') === 1 && (log(message), process.exit(1)));

@@ -218,6 +218,25 @@ describe('work that runs when a shutdown begins', () => {
       expect(await Promise.all(asked.slice(0, 60))).toEqual(Array(60).fill(1));
     });
 
+    it('a handler that an entry before the server has removed confirms nothing that a later flush misses', async () => {
+      const { sim, clusters } = await scene(2);
+      const [leaver, peer] = clusters;
+      const [buffer, confirmed, saved] = [[], [], []];
+      leaver.answer(async ({ data }) => buffer.push(textOf(data)));
+      const flush = () => saved.push(...buffer) && sleep(sim, 'n0', 200);
+      const close = [() => sleep(sim, 'n0', 100), () => leaver.answer(undefined), createServer(), flush];
+      const ended = leaver.shutdown({ close });
+      for (let i = 0; !leaver.isStopped; i++) {
+        void peer.ask(['n0'], `${i}`).then(
+          ({ answers }) => answers.size > 0 && confirmed.push(`${i}`),
+          () => {},
+        );
+        await sim.runAsync(10);
+      }
+      await ended;
+      expect([confirmed.length > 5, saved]).toEqual([true, confirmed]);
+    });
+
     it("the last one reaches the member's own listener", async () => {
       const { clusters } = await scene(1);
       const got = [];

@@ -3,7 +3,7 @@ import { assert } from '../../../core/util/assert.ts';
 import { hasMethods } from '../../input/checks.ts';
 import { type DrainLimits, PARTING_MS } from './budget.ts';
 import { listeningServers } from './internals.ts';
-import { type DrainOptions, ServerConnections } from './server-connections.ts';
+import { type DrainOptions, isHttp, ServerConnections } from './server-connections.ts';
 import type { Closable } from './shutdown-options.ts';
 import { describeConnections } from './streams.ts';
 import { isWebSocketServer, WebSocketClients } from './websocket-clients.ts';
@@ -72,14 +72,14 @@ export class Entry {
       },
     };
     if (this.#clients) return this.#clients.drain(options, this.#beginClose());
-    const [{ server, isHttp }] = this.#servers as [ServerConnections];
+    const [{ server }] = this.#servers as [ServerConnections];
     const addresses = server.listening ? ((this.#closable as Framework).addresses?.().length ?? 0) : 0;
     this.#servers.push(...serversOnPortOf(server).map(ServerConnections.of));
     if (addresses > this.#servers.length)
       port.warn('cuts off the connections on its further addresses; give it one `host`');
     const drained = this.#servers.map((one) => one.drain(options));
     // With another protocol than HTTP, only the entry knows how its connections end.
-    if (!isHttp) void this.#beginClose();
+    if (!isHttp(server)) void this.#beginClose();
     await Promise.all(drained);
   }
 
@@ -130,11 +130,12 @@ function kindOf(closable: Closable, server: Server | undefined): Kind {
   return hasMethods(closable, ['serverSideEmit']) ? 'socket.io' : 'wrapper';
 }
 
-/** Where `localhost` has two addresses, Fastify has a second server with the same port. */
+/** Where `localhost` has two addresses, Fastify has a second HTTP server with the same port. */
 function serversOnPortOf(server: Server): Server[] {
   const portOf = (one: Server): unknown => (one.address() as { readonly port?: number } | null)?.port;
   const port = portOf(server);
-  return port === undefined ? [] : listeningServers().filter((one) => one !== server && portOf(one) === port);
+  if (port === undefined) return [];
+  return listeningServers().filter((one) => one !== server && isHttp(one) && portOf(one) === port);
 }
 
 async function callClose(closable: Closable): Promise<void> {
