@@ -2,22 +2,31 @@ import { emitWarning } from 'node:process';
 import { errorMessage } from '../../core/util/error-message.ts';
 import type { WarningCode } from '../../core/util/errors.ts';
 import { type Answers, type Cluster, HearsayError, type Member } from '../../index.ts';
+import type { HeldPolls } from './held-polls.ts';
 import { hasEnded, type Sleeper } from './sleeper.ts';
 
 /** How long a request waits for its answer, ms. */
 export const ASK_MS = 5000;
 
+/** What the jobs of all names share in one Cluster. */
+export interface Shared {
+  readonly sleeper: Sleeper;
+  readonly held: HeldPolls;
+}
+
 /** The use that the jobs of one name make of their Cluster. */
 export class Channel {
   readonly cluster: Cluster;
   readonly sleeper: Sleeper;
+  readonly held: HeldPolls;
   readonly name: string;
   readonly topic: string;
   #invalid = 0;
 
-  constructor(cluster: Cluster, sleeper: Sleeper, name: string) {
+  constructor(cluster: Cluster, { sleeper, held }: Shared, name: string) {
     this.cluster = cluster;
     this.sleeper = sleeper;
+    this.held = held;
     this.name = name;
     this.topic = `hearsay.jobs.${name}`;
   }

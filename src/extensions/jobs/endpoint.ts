@@ -1,8 +1,8 @@
 import type { Cluster, Question } from '../../index.ts';
-import { Channel } from './channel.ts';
+import { Channel, type Shared } from './channel.ts';
 import { Greeter } from './greeter.ts';
 import { Sender } from './sender.ts';
-import { hasEnded, type Sleeper } from './sleeper.ts';
+import { hasEnded } from './sleeper.ts';
 import type { JobHandler, JobWorker } from './types.ts';
 import { GONE, parseRequest } from './wire.ts';
 import { Worker } from './worker.ts';
@@ -15,8 +15,8 @@ export class Endpoint {
   #sender: Sender | undefined;
   #lastWorker: Worker | undefined;
 
-  constructor(cluster: Cluster, sleeper: Sleeper, name: string) {
-    this.#channel = new Channel(cluster, sleeper, name);
+  constructor(cluster: Cluster, shared: Shared, name: string) {
+    this.#channel = new Channel(cluster, shared, name);
     this.#seek = new Greeter(this.#channel, 'seek');
     this.#here = new Greeter(this.#channel, 'here');
     cluster.answer((question) => this.#answer(question), { topic: this.#channel.topic });
@@ -48,6 +48,10 @@ export class Endpoint {
     if (this.#worker) this.#here.greet(member);
   }
 
+  onGone(member: string): void {
+    this.#sender?.onGone(member);
+  }
+
   get #worker(): Worker | undefined {
     return this.#lastWorker?.hasEnded ? undefined : this.#lastWorker;
   }
@@ -60,6 +64,7 @@ export class Endpoint {
     }
     if (request.type === 'poll') return this.#worker?.onPoll(from, request) ?? GONE;
     if (request.type === 'nudge') this.#worker?.onNudge(from, request);
+    else if (request.type === 'report') this.#sender?.onLateReport(from, request);
     else if (request.type === 'here') this.#sender?.onWorker(from);
     // The answer to `seek` cannot say this: ask() returns its answers only when the slowest member has given one.
     else if (this.#worker) this.#here.greet(from);

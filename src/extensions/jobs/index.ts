@@ -3,19 +3,19 @@
 import { invalidArgument } from '../../core/util/error-helpers.ts';
 import { type Cluster, HearsayError } from '../../index.ts';
 import { nameArgument, submitOptions, workOptions } from './arguments.ts';
+import type { Shared } from './channel.ts';
 import { Endpoint } from './endpoint.ts';
+import { HeldPolls } from './held-polls.ts';
 import { Sleeper } from './sleeper.ts';
 import type { JobHandler, Jobs } from './types.ts';
 
 export type { JobContext, JobHandler, Jobs, JobWorker, SubmitOptions, WorkOptions } from './types.ts';
 
-/** What the jobs of all names share in one Cluster. */
-interface Shared {
-  readonly sleeper: Sleeper;
+interface ClusterJobs extends Shared {
   readonly endpoints: Map<string, Endpoint>;
 }
 
-const clusters = new WeakMap<Cluster, Shared>();
+const clusters = new WeakMap<Cluster, ClusterJobs>();
 
 /**
  * Submits the jobs of a name, works on them, or both (docs/jobs.md). `name` has 1 to 64 characters. Calls with the same
@@ -51,19 +51,24 @@ export function jobs<Job = unknown, Result = unknown>(cluster: Cluster, name: st
 }
 
 function endpointOf(cluster: Cluster, name: string): Endpoint {
-  const { sleeper, endpoints } = clusters.get(cluster) ?? share(cluster);
-  const endpoint = endpoints.get(name) ?? new Endpoint(cluster, sleeper, name);
+  const shared = clusters.get(cluster) ?? share(cluster);
+  const { endpoints } = shared;
+  const endpoint = endpoints.get(name) ?? new Endpoint(cluster, shared, name);
   endpoints.set(name, endpoint);
   return endpoint;
 }
 
-function share(cluster: Cluster): Shared {
+function share(cluster: Cluster): ClusterJobs {
   if (!cluster.self.extended) throw new HearsayError('ERR_TOPIC_UNSUPPORTED', 'jobs: this node has `extensions` off');
-  const shared: Shared = { sleeper: new Sleeper(cluster), endpoints: new Map() };
+  const shared: ClusterJobs = { sleeper: new Sleeper(cluster), held: new HeldPolls(), endpoints: new Map() };
   // One listener serves all names, because an EventEmitter warns of more than ten.
   cluster.on('join', ({ name }) => {
     for (const endpoint of shared.endpoints.values()) endpoint.onJoin(name);
   });
+  for (const event of ['dead', 'leave'] as const)
+    cluster.on(event, ({ name }) => {
+      for (const endpoint of shared.endpoints.values()) endpoint.onGone(name);
+    });
   clusters.set(cluster, shared);
   return shared;
 }

@@ -3,13 +3,14 @@ import { type BackoffPolicy, backoffMs } from '../../core/util/backoff.ts';
 import { remoteError } from '../../features/shards/remote-error.ts';
 import { ASK_MS, type Channel } from './channel.ts';
 import type { Job, JobQueue } from './job-queue.ts';
-import { hasEnded } from './sleeper.ts';
+import { hasEnded, TICK_MS } from './sleeper.ts';
 import {
   BATCH_BYTES,
   BATCH_MAX,
   ENDING,
   ENTRY_BYTES,
   encodePoll,
+  type LateReport,
   type Nudge,
   parseReport,
   type Report,
@@ -18,6 +19,8 @@ import {
 /** A living member that is not stalled counts as unreachable when it has answered no poll for this long, ms. */
 export const UNREACHABLE_MS = 30_000;
 const POLL_AGAIN: BackoffPolicy = { firstMs: 25, maxMs: 400 };
+/** An open poll is asked again after this many ticks, to tell a long job from silence and to fetch a lost report. */
+const LATER_TICKS = 3;
 
 /** What a RemoteWorker needs from its sender. */
 export interface SenderPort {
@@ -49,6 +52,9 @@ export class RemoteWorker {
   readonly #jobs = new Map<number, Job>();
   readonly #aborts: number[] = [];
   #turn = 0;
+  /** The jobs of the open poll. It is undefined once the poll has its report, or the session has ended. */
+  #sent: readonly Job[] | undefined;
+  #wake: (() => void) | undefined;
 
   constructor(sender: SenderPort, member: string, session: number) {
     this.#sender = sender;
@@ -65,6 +71,16 @@ export class RemoteWorker {
   /** The abort travels in the next poll, so that it is not lost and cannot overtake its job. */
   abort(job: Job): void {
     if (this.#aborts.push(job.serial) === 1) this.#nudge();
+  }
+
+  onLateReport({ session, turn, report }: LateReport): void {
+    if (this.#sent && session === this.#session && turn === this.#turn) this.#onReport(report, this.#sent);
+  }
+
+  /** Ends the wait for a late report. */
+  wake(): void {
+    this.#wake?.();
+    this.#wake = undefined;
   }
 
   #nudge(): void {
@@ -87,30 +103,46 @@ export class RemoteWorker {
     this.isIdle = false;
     this.isAsked = want > 0;
     const poll = encodePoll({ boot, session: this.#session, turn: ++this.#turn, want, aborts }, sent);
-    for (let failures = 0, silentMs = 0; ; ) {
+    this.#sent = sent;
+    for (let isFirst = true, failures = 0, silentMs = 0; this.#sent === sent; isFirst = false) {
       const outcome = await channel.ask([this.member], poll);
+      // A late report can overtake the answer.
+      if (this.#sent !== sent) return;
       if (!outcome) return this.#stop();
       const answer = outcome.answers.get(this.member);
       const report = answer && parseReport(answer);
       if (typeof report === 'object') return this.#onReport(report, sent);
       if (report === 'gone' || outcome.unable.length > 0) {
-        // After a failure, an earlier request may have started them.
-        if (failures === 0) this.#takeBack(sent);
+        // An earlier request may have started them.
+        if (isFirst) this.#takeBack(sent);
         return this.#lose('has ended');
       }
-      if (answer) channel.onInvalid(this.member);
+      if (answer && !report) channel.onInvalid(this.member);
       const member = channel.living(this.member);
       if (!member) return hasEnded(channel.cluster) ? this.#stop() : this.#lose('has died or left');
-      const pauseMs = backoffMs(POLL_AGAIN, ++failures, 0);
-      // A handler that blocks its thread is a job that runs long.
-      silentMs = member.stalled ? 0 : silentMs + pauseMs + (outcome.silent.length > 0 ? ASK_MS : 0);
+      failures = report ? 0 : failures + 1;
+      const pauseMs = backoffMs(POLL_AGAIN, failures, 0);
+      // A member that refuses a request has been reached, and a handler that blocks its thread is a job that runs long.
+      if (report || outcome.errors.size > 0 || member.stalled) silentMs = 0;
+      else silentMs += outcome.silent.length > 0 ? ASK_MS : pauseMs;
       if (silentMs >= UNREACHABLE_MS) return this.#lose('could not be reached');
-      if (!(await channel.sleeper.sleep(pauseMs))) return this.#stop();
+      await (report ? this.#awaitLateReport() : channel.sleeper.sleep(pauseMs));
     }
+  }
+
+  /** Resolves at wake(), or when it is time to ask again. */
+  async #awaitLateReport(): Promise<void> {
+    for (let ticks = 0, isWaiting = true; isWaiting && ticks < LATER_TICKS; ticks++)
+      isWaiting = await new Promise<boolean>((resolve) => {
+        this.#wake = () => resolve(false);
+        void this.#sender.channel.sleeper.sleep(TICK_MS).then(resolve);
+      });
   }
 
   #onReport({ taken, offer, results }: Report, sent: readonly Job[]): void {
     const sender = this.#sender;
+    this.#sent = undefined;
+    this.wake();
     if (taken < sent.length) this.#takeBack(sent.slice(taken));
     for (const [serial, ending, value] of results) {
       const job = this.#jobs.get(serial);
@@ -140,6 +172,7 @@ export class RemoteWorker {
   }
 
   #lose(why: string): void {
+    this.#sent = undefined;
     this.#sender.onLost(this.member, [...this.#jobs.values()], why);
   }
 

@@ -7,16 +7,22 @@ import { ENDING, type Encoded, encodeResult } from './wire.ts';
 export class Run implements JobContext {
   readonly id: string;
   readonly attempt: number;
+  declare readonly signal: AbortSignal;
   #controller: AbortController | undefined;
+
+  /** The getter is an own property, so that `{ ...context }` has the signal. */
+  static readonly #SIGNAL: PropertyDescriptor = {
+    enumerable: true,
+    get(this: Run): AbortSignal {
+      this.#controller ??= new AbortController();
+      return this.#controller.signal;
+    },
+  };
 
   constructor(id: string, attempt: number) {
     this.id = id;
     this.attempt = attempt;
-  }
-
-  get signal(): AbortSignal {
-    this.#controller ??= new AbortController();
-    return this.#controller.signal;
+    Object.defineProperty(this, 'signal', Run.#SIGNAL);
   }
 
   /** Static, so that a handler does not find it in its context. */

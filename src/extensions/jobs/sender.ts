@@ -8,15 +8,14 @@ import type { Greeter } from './greeter.ts';
 import { type Job, JobQueue } from './job-queue.ts';
 import { RemoteWorker, type SenderPort } from './remote-worker.ts';
 import { Signals } from './signals.ts';
-import { BATCH_MAX, bootOf, ENTRY_BYTES, JOB_BYTES_MAX } from './wire.ts';
+import { TICK_MS } from './sleeper.ts';
+import { BATCH_MAX, bootOf, ENTRY_BYTES, JOB_BYTES_MAX, type LateReport } from './wire.ts';
 
 /** The memory for the unsettled jobs of one name, and what each counts beside its JSON, bytes. */
 export const JOB_QUEUE_BYTES = 128 * 1024 * 1024;
 export const JOB_COST_BYTES = 512;
 /** How long a job waits while there is no worker at all, ms. */
 export const NO_WORKER_MS = 10_000;
-/** That wait is counted in steps of this length, ms. */
-const TICK_MS = 250;
 /** While jobs wait, twice as many workers are asked for a slot after each such time, ms. */
 const WIDEN_MS = 2;
 
@@ -93,6 +92,15 @@ export class Sender implements SenderPort {
     // A first poll replaces the old session, for whose results the worker's close() would wait.
     if (this.#givenUp.delete(member)) worker.askForSlots();
     this.#planSearch();
+  }
+
+  onLateReport(member: string, late: LateReport): void {
+    if (late.boot === this.boot) this.#workers.get(member)?.onLateReport(late);
+  }
+
+  /** A member has died or left. */
+  onGone(member: string): void {
+    this.#workers.get(member)?.wake();
   }
 
   /** Each worker is asked for an equal share, so that a few jobs do not all go to the first that answers. */

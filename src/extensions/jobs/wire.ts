@@ -24,16 +24,16 @@ export interface Poll {
   readonly boot: string;
   /** A sender begins a new session when it has given a worker up. */
   readonly session: number;
-  /** Counts from 1 in a session, and acknowledges the previous answer. A poll without an answer is asked again. */
+  /** Counts from 1 in a session, and acknowledges the previous report. A poll without a report is asked again. */
   readonly turn: number;
   /** The number of further slots that the sender could fill. */
   readonly want: number;
   readonly aborts: readonly number[];
-  /** The jobs for the slots that the previous answer has offered. */
+  /** The jobs for the slots that the previous report has offered. */
   readonly jobs: readonly (readonly [serial: number, attempt: number, job: unknown])[];
 }
 
-/** Changes the open poll: it now wants these slots, or with `isUrgent` its answer at once. It may get lost. */
+/** Changes the open poll: it now wants these slots, or with `isUrgent` its report at once. It may get lost. */
 export interface Nudge {
   readonly type: 'nudge';
   readonly want: number;
@@ -43,7 +43,7 @@ export interface Nudge {
 /** A sender looks for workers with `seek`, and a worker makes itself known with `here`. */
 export type Greeting = 'seek' | 'here';
 
-export type Request = Poll | Nudge | { readonly type: Greeting };
+export type Request = Poll | Nudge | LateReport | { readonly type: Greeting };
 
 /** The answer to a poll. */
 export interface Report {
@@ -52,6 +52,15 @@ export interface Report {
   /** The number of slots that are reserved for the next poll. */
   readonly offer: number;
   readonly results: readonly (readonly [serial: number, ending: Ending, value?: unknown])[];
+}
+
+/** The answer to a poll that has no news yet. The poll stays open, and its report comes as a LateReport. */
+export const LATER = '"later"';
+
+/** A worker's request with the report of an open poll. It may get lost. */
+export interface LateReport extends Pick<Poll, 'boot' | 'session' | 'turn'> {
+  readonly type: 'report';
+  readonly report: Report;
 }
 
 /** The answer to a poll when the member has no worker, or none that knows the session. It starts no job. */
@@ -89,11 +98,16 @@ export function encodeReport(taken: number, offer: number, results: readonly str
   return `{"taken":${taken},"offer":${offer},"results":[${results}]}`;
 }
 
+export function encodeLateReport(boot: string, session: number, turn: number, report: string): string {
+  return `{"type":"report","boot":${JSON.stringify(boot)},"session":${session},"turn":${turn},"report":${report}}`;
+}
+
 /** Returns undefined for anything but a valid request. */
 export function parseRequest(data: Uint8Array): Request | undefined {
   const request = jsonOf(data) as Request | null | undefined;
   if (request?.type === 'seek' || request?.type === 'here') return request;
   if (request?.type === 'nudge') return isIntegerWithin(request.want, 0, BATCH_MAX) ? request : undefined;
+  if (request?.type === 'report') return isReport(request.report) ? request : undefined;
   if (request?.type !== 'poll') return undefined;
   const { boot, session, turn, want, aborts, jobs } = request;
   const isValid =
@@ -110,16 +124,19 @@ export function parseRequest(data: Uint8Array): Request | undefined {
 }
 
 /** Returns undefined for anything but a valid answer to a poll. */
-export function parseReport(data: Uint8Array): Report | 'gone' | undefined {
-  const report = jsonOf(data) as Report | 'gone' | null | undefined;
-  if (!report || report === 'gone') return report || undefined;
-  const { taken, offer, results } = report;
-  const isValid =
+export function parseReport(data: Uint8Array): Report | 'gone' | 'later' | undefined {
+  const report = jsonOf(data);
+  return report === 'gone' || report === 'later' || isReport(report) ? report : undefined;
+}
+
+function isReport(value: unknown): value is Report {
+  const { taken, offer, results } = Object(value) as Report;
+  return (
     isIntegerWithin(taken, 0, BATCH_MAX) &&
     isIntegerWithin(offer, 0, BATCH_MAX) &&
     Array.isArray(results) &&
-    results.every((one) => Array.isArray(one) && isSerial(one[0]) && isIntegerWithin(one[1], 0, ENDING.unsendable));
-  return isValid ? report : undefined;
+    results.every((one) => Array.isArray(one) && isSerial(one[0]) && isIntegerWithin(one[1], 0, ENDING.unsendable))
+  );
 }
 
 function isSerial(value: unknown): boolean {

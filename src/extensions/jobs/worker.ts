@@ -3,12 +3,10 @@ import { batched } from './batched.ts';
 import type { Channel } from './channel.ts';
 import { outcomeOf, Run } from './run.ts';
 import { Session } from './session.ts';
+import { TICK_MS } from './sleeper.ts';
 import type { JobHandler } from './types.ts';
-import { BATCH_MAX, bootOf, GONE, type Nudge, type Poll } from './wire.ts';
+import { BATCH_MAX, bootOf, GONE, LATER, type Nudge, type Poll } from './wire.ts';
 
-const TICK_MS = 250;
-/** A poll without news is answered after this many ticks, so that its sender can tell a long job from silence. */
-const HOLD_TICKS = 4;
 /** Slots stay reserved for this many ticks, so that a blocked sender cannot keep them from the others. */
 const OFFER_TICKS = 2;
 /** close() waits this many ticks for a living sender that does not fetch its results. */
@@ -79,7 +77,7 @@ export class Worker {
     if (known?.id === poll.session && known.boot === poll.boot) return known;
     if (poll.turn > 1 || (known?.boot === poll.boot && known.id > poll.session)) return undefined;
     for (const session of this.#sessions.values()) if (session === known || this.#isOver(session)) this.#drop(session);
-    const session = new Session(from, poll);
+    const session = new Session(this.#channel, from, poll);
     this.#sessions.set(from, session);
     return session;
   }
@@ -165,8 +163,8 @@ export class Worker {
     for (const session of this.#sessions.values()) {
       session.ticks++;
       if (session.ticks > OFFER_TICKS) this.#withdrawOffer(session);
-      // A shutdown waits for an open poll, as for any other call of an answer() handler.
-      if (session.ticks >= HOLD_TICKS || !this.#channel.cluster.isReady) session.isDue = true;
+      // A shutdown waits for a held request, as for any other call of an answer() handler.
+      this.#channel.held.answer(session, LATER);
     }
     this.#report();
   }

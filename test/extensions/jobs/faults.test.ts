@@ -115,18 +115,20 @@ test('a living worker that answers nothing is given up after 30 s, and used agai
   const call = submit('s', 'job', 2000);
   await untilRuns(1);
   const other = work('b');
-  const ask = sim.cluster('s').ask.bind(sim.cluster('s'));
   const ping = vi.spyOn(sim.cluster('s'), 'ping').mockRejectedValue(new Error('no ack'));
-  const cut = vi.spyOn(sim.cluster('s'), 'ask').mockImplementation(async (members, data, options) => {
-    if (!members.includes('a')) return ask(members, data, options);
-    await new Promise((resolve) => sim.node('s').link.clock.after(options.timeoutMs, resolve));
-    return { answers: new Map(), errors: new Map(), silent: members, unable: [] };
+  const cuts = Object.entries({ s: 'a', a: 's' }).map(([from, to]) => {
+    const ask = sim.cluster(from).ask.bind(sim.cluster(from));
+    return vi.spyOn(sim.cluster(from), 'ask').mockImplementation(async (members, data, options) => {
+      if (!members.includes(to)) return ask(members, data, options);
+      await new Promise((resolve) => sim.node(from).link.clock.after(options.timeoutMs, resolve));
+      return { answers: new Map(), errors: new Map(), silent: members, unable: [] };
+    });
   });
   expect(await outcomes([call], 40_000)).toEqual(['job']);
   expect(runs[1]).toMatchObject({ worker: 'b', attempt: 2 });
   expect(runs[1].atMs - runs[0].atMs).toBeGreaterThan(30_000);
   await sim.runAsync(60_000);
-  cut.mockRestore();
+  for (const cut of cuts) cut.mockRestore();
   ping.mockRestore();
   await sim.untilAsync(other.close(), 100);
   expect(await outcomes([submit('s', 'later')])).toEqual(['later']);

@@ -1,6 +1,6 @@
 import { getEventListeners, once } from 'node:events';
 import { expect, test } from 'vitest';
-import { jobs } from '../../../src/extensions/jobs/index.ts';
+import { type JobContext, jobs } from '../../../src/extensions/jobs/index.ts';
 import { JOB_BYTES_MAX } from '../../../src/extensions/jobs/wire.ts';
 import { startWorld, upTo } from './world.ts';
 
@@ -81,6 +81,22 @@ test('a job is copied at the call, and jobs of different names have different id
   expect(sim.cluster('s').listenerCount('join')).toBe(1);
 });
 
+test("a copy of a handler's context has its signal", async () => {
+  const { sim, queue, delay, outcomes } = startWorld(['s', 'a']);
+  const controller = new AbortController();
+  let copy: JobContext | undefined;
+  queue('a').work((_, context) => {
+    copy = { ...context };
+    return delay('a', 100);
+  });
+  const call = queue('s').submit(1, { signal: controller.signal });
+  await sim.untilAsync(() => copy !== undefined, 100);
+  expect(copy).toEqual({ id: expect.any(String), attempt: 1, signal: expect.any(AbortSignal) });
+  controller.abort();
+  await outcomes([call]);
+  await sim.untilAsync(() => copy.signal.aborted, 20);
+});
+
 test('many jobs share one listener of their signal, which goes with the last', async () => {
   const { work, submit, outcomes } = startWorld(['s', 'a']);
   work('a', 8);
@@ -97,6 +113,7 @@ test('an invalid request is dropped whole and warned of', async () => {
   const warned = once(process, 'warning');
   const poll = { type: 'poll', boot: 'b', session: 1, turn: 1, want: 0, aborts: [], jobs: [[1, 1, { key: 'x' }]] };
   const changes = [{ jobs: [...poll.jobs, 7] }, { want: 1e9 }, { aborts: {} }, { turn: -1 }, { type: 'other' }];
+  changes.push({ type: 'report' }, { type: 'report', report: { taken: 0, offer: 0, results: [7] } });
   for (const text of ['{', 'null', ...changes.map((change) => JSON.stringify({ ...poll, ...change }))]) {
     const { errors } = await sim.cluster('s').ask(['a'], text, { topic: 'hearsay.jobs.q' });
     expect(errors.get('a')).toContain('no request of hearsay/jobs');
