@@ -38,7 +38,12 @@ export function headlineFigures(page: string): string[] {
   };
   const calls = (label: string): string => rate(cells('calls', label)[0]);
   const rows = [
-    ...['1 of 5', '1 of 1,000'].map(silent),
+    [
+      'time to detect 1 of 5 processes failing, median',
+      ms(cells('failures', 'a silent failure (`SIGSTOP`)')[0]),
+      memberlist(ms(cells('detection', '1 of 5')[2])),
+    ],
+    silent('1 of 1,000'),
     ['idle CPU time per second, membership only', idle('hearsay'), memberlist(idle('memberlist'))],
     pubsub('100 B to all', '100 B'),
     pubsub('16 kB to all', '16,000 B'),
