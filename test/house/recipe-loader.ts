@@ -8,7 +8,7 @@ import { ROOT, readText, repoPath } from '../helpers/files.ts';
  * module starts stays out of every other cluster on this machine.
  */
 export function recipeLoader() {
-  const page = readText('docs/recipes.md');
+  const page = readText('docs/recipes.md') + readText('test/house/recipe-variants.md');
   // Inside the repository, where `hearsay` resolves to dist/.
   mkdirSync(repoPath('out'), { recursive: true });
   const folder = mkdtempSync(join(ROOT, 'out', 'recipes-'));

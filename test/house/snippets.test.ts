@@ -81,7 +81,9 @@ function referenceSnippets(): [file: string, code: string][] {
 const RUN_APART = ['docs/warnings.md', 'docs/dns.md'];
 
 test('every snippet of the README, the manual and the reference compiles under strict', () => {
-  const recipes = snippetsOf('docs/recipes.md').filter(([, code]) => !/ from '(?!hearsay|node:)/.test(code));
+  const recipes = ['docs/recipes.md', 'test/house/recipe-variants.md']
+    .flatMap(snippetsOf)
+    .filter(([, code]) => !/ from '(?!hearsay|node:)/.test(code));
   const snippets = [...['README.md', ...PAGES].flatMap(snippetsOf), ...recipes, ...referenceSnippets()];
   expect(snippets.length).toBeGreaterThan(40);
   const imported = IMPORTED.map((path) => [basename(path), readText(`examples/${path}`)]);

@@ -10,19 +10,19 @@ const project = new Project(process.env['INTEROP_ADAPTERS'] as string);
 beforeAll(async () => {
   await project.install();
   expect(await project.compileRecipes()).toEqual([
-    'web.ts',
     'call.ts',
     'chat.ts',
-    'fastify-chat.ts',
     'grpc-call.ts',
     'cache.ts',
     'limit.ts',
     'presence.ts',
-    'flags.ts',
     'cron.ts',
     'table-seeds.ts',
     'member.ts',
     'otel.ts',
+    'web.ts',
+    'fastify-chat.ts',
+    'flags.ts',
   ]);
 }, 600_000);
 afterAll(() => project.remove());

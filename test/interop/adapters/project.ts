@@ -44,7 +44,10 @@ export class Project {
   async compileRecipes(): Promise<string[]> {
     // The suite `frameworks` has NestJS.
     const blocks = [
-      ...readFileSync(join(ROOT, 'docs/recipes.md'), 'utf8').matchAll(/```ts\n\/\/ (?!nest-)(\S+)\n(.*?)```/gs),
+      ...['docs/recipes.md', 'test/house/recipe-variants.md']
+        .map((page) => readFileSync(join(ROOT, page), 'utf8'))
+        .join('')
+        .matchAll(/```ts\n\/\/ (?!nest-)(\S+)\n(.*?)```/gs),
     ];
     for (const [, name = '', code = ''] of blocks) {
       // Keeps the programs out of every other cluster on this machine.
