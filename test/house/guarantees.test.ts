@@ -1,4 +1,5 @@
-// Each guarantee of docs/guarantees.md is a table row with an id. A comment above a test names the id that it checks.
+// Each guarantee of docs/guarantees.md and docs/internals/testing.md is a table row with an id.
+// A comment above a test names the id that it checks.
 import { readdirSync } from 'node:fs';
 import { expect, it } from 'vitest';
 import { readText } from '../helpers/files.ts';
@@ -24,11 +25,13 @@ const files = readdirSync(new URL('..', import.meta.url), { recursive: true, enc
   file.endsWith('.test.ts'),
 );
 const sourceOf = (file: string): string => readText(`test/${file}`);
+const narrow = /^## Narrow guarantees\n[^|]*(.*?)^## /ms.exec(readText('docs/internals/testing.md'))?.[1] ?? '';
+const guarantees = readText('docs/guarantees.md') + narrow;
 /** Only `make interop` can test these. They need PostgreSQL with a standby, a core of their own, and the git history. */
 const INTEROP_ONLY = ['actor-11', 'broadcast-8', 'release-3'];
 
 it('each guarantee has a test, and each id that a test names exists', () => {
-  expect(problemsOf(readText('docs/guarantees.md'), files.map(sourceOf).join('\n'))).toEqual([]);
+  expect(problemsOf(guarantees, files.map(sourceOf).join('\n'))).toEqual([]);
 });
 
 it('each guarantee has a test that `make test` runs', () => {
@@ -39,7 +42,7 @@ it('each guarantee has a test that `make test` runs', () => {
     .filter((source) => !/^\/\/ @module-ta[g] long$/m.test(source))
     .flatMap((source) => source.split(/(?<!\/\/.*\n)^(?=(?: *\/\/.*\n)* *(?:it|test)[.(])/m))
     .filter((test) => !/\bLONG(_SWEEP)?,/.test(test));
-  expect(problemsOf(readText('docs/guarantees.md'), short.join('\n')).sort()).toEqual(
+  expect(problemsOf(guarantees, short.join('\n')).sort()).toEqual(
     INTEROP_ONLY.map((id) => `no test: ${id}`),
   );
 });
