@@ -1,4 +1,4 @@
-// Writes into docs/agent.md the table of settings, and what the commands print, from real agents:
+// Writes the table of settings into docs/internals/agent.md, and what real agents print into docs/agent.md:
 //
 //   node scripts/agent-docs.mjs        needs `make build`
 //
@@ -70,7 +70,7 @@ async function keys() {
 }
 
 if (process.argv[1] === fileURLToPath(import.meta.url)) {
-  writeBetween(PAGE, 'settings', settingsTable(await import('../modules/agent/settings/table.js')));
+  writeBetween('docs/internals/agent.md', 'settings', settingsTable(await import('../modules/agent/settings/table.js')));
   await start();
   await keys();
 }

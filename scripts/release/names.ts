@@ -38,8 +38,11 @@ export async function namesOf(root: string, help: Help = helpFromProcess(root)):
     ...(await exportsOf(root)),
     ...(await commandsOf(help, [])),
     ...routesOf(read('docs/openapi.json')),
-    ...found('setting', 'docs/agent.md', /^\| `([a-z]\w*)`[ |]/gm),
-    ...found('setting', 'docs/agent.md', /`(?<=^These settings follow the rule: .*)(\w+)`/gm),
+    // Up to 0.7.0, the table of settings is on the first of these pages.
+    ...['docs/agent.md', 'docs/internals/agent.md'].flatMap((page) => [
+      ...found('setting', page, /^\| `([a-z]\w*)`[ |]/gm),
+      ...found('setting', page, /`(?<=^These settings follow the rule: .*)(\w+)`/gm),
+    ]),
     ...found('warning', 'docs/warnings.md', /^## (HEARSAY_\w+)/gm),
     ...found('metric', 'docs/metrics.md', /`(hearsay_\w+)[`{]/g),
     ...found('make', 'Makefile', /^([a-z-]+):.*## /gm),

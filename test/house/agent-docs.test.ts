@@ -3,7 +3,7 @@ import { settingsTable } from '../../scripts/agent-docs.mjs';
 import * as table from '../../src/agent/settings/table.ts';
 import { readText } from '../helpers/files.ts';
 
-it('docs/agent.md has the settings of the code (node scripts/agent-docs.mjs writes them)', () => {
-  const page = readText('docs/agent.md');
+it('docs/internals/agent.md has the settings of the code (node scripts/agent-docs.mjs writes them)', () => {
+  const page = readText('docs/internals/agent.md');
   expect(page).toContain(settingsTable(table).join('\n'));
 });

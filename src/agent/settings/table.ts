@@ -63,7 +63,7 @@ const LISTEN = listenAddress();
 
 /**
  * All settings of the agent. This table is the source of the flags, the environment variables, the keys in files, the
- * validation of values, --help, and the table in docs/agent.md.
+ * validation of values, --help, and the table in docs/internals/agent.md.
  */
 export const SETTINGS = {
   name: {
