@@ -1,5 +1,5 @@
 // `make overlay`: how broadcasts reach all members, against the limits in GATES
-// (docs/internals/broadcast.md, docs/internals/partial.md).
+// (docs/internals/broadcast.md, docs/internals/leaves.md).
 //
 //   node bench/overlay/main.mjs [--nodes 1000,10000] [--seeds 8] [--engines 1000] [--only full|partial]
 //                               [--json FILE]
