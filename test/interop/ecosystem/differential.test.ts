@@ -17,7 +17,7 @@ afterAll(() => cleanup.run());
 
 /** Fields whose values differ between any two agents. Only their presence is compared. */
 const VOLATILE = /^(CreateIndex|ModifyIndex|ContentHash|NodeID|Output)$/;
-/** What Consul adds about itself and about IPv4 and IPv6. docs/consul.md names it. */
+/** What Consul adds about itself and about IPv4 and IPv6. docs/internals/agent.md names it. */
 const OWN_KEYS = /^(consul|(lan|wan)_ipv[46])$/;
 const UUID = /^[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}$/;
 
