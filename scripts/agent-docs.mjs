@@ -70,7 +70,11 @@ async function keys() {
 }
 
 if (process.argv[1] === fileURLToPath(import.meta.url)) {
-  writeBetween('docs/internals/agent.md', 'settings', settingsTable(await import('../modules/agent/settings/table.js')));
+  writeBetween(
+    'docs/internals/agent.md',
+    'settings',
+    settingsTable(await import('../modules/agent/settings/table.js')),
+  );
   await start();
   await keys();
 }

@@ -42,9 +42,7 @@ it('each guarantee has a test that `make test` runs', () => {
     .filter((source) => !/^\/\/ @module-ta[g] long$/m.test(source))
     .flatMap((source) => source.split(/(?<!\/\/.*\n)^(?=(?: *\/\/.*\n)* *(?:it|test)[.(])/m))
     .filter((test) => !/\bLONG(_SWEEP)?,/.test(test));
-  expect(problemsOf(guarantees, short.join('\n')).sort()).toEqual(
-    INTEROP_ONLY.map((id) => `no test: ${id}`),
-  );
+  expect(problemsOf(guarantees, short.join('\n')).sort()).toEqual(INTEROP_ONLY.map((id) => `no test: ${id}`));
 });
 
 it('the check finds prose, a missing test, a repeated id and an unknown id', () => {
