@@ -86,6 +86,8 @@ async function run(filter: string, flags: BenchFlags, command: Command): Promise
   const where = `${hardware()}, ${environment.platform}, Node ${environment.node}`;
   if (!hasNative && (filter === LOAD_TEST || flags.html !== undefined))
     throw new Error(`there is nothing to compare without the addon: ${chosen.reason}`);
+  // Without a report file or a check, nothing is left to do for a reader that has closed its pipe.
+  if (filter !== LOAD_TEST && (flags.html ?? '-') === '-') process.stdout.on('error', () => process.exit());
   if (!printsReport(flags)) printLines([`hearsay bench  ${where}`]);
   if (!hasNative) complain(`Only TypeScript is measured: ${chosen.reason}`, '');
   const began = machineTime();
