@@ -53,7 +53,11 @@ export class Bus {
     this.#toAll = new EntryBatcher(this.#batchMs, (entries) => this.#sendToAll(via, entries));
     const unsubscribe = cluster.subscribe(topic, (message) => this.#receive(message));
     this.servers = new Servers(cluster, topic);
-    this.heartbeats = new Heartbeats(() => (cluster.isStopped ? this.heartbeats.stop() : this.#beat()));
+    this.heartbeats = new Heartbeats(() => {
+      if (!cluster.isStopped) this.#beat();
+      // The sweeps go on until they have forgotten the other servers, so that requests stop waiting for those.
+      else if (this.heartbeats.isIdle && this.servers.list().length === 0) this.heartbeats.stop();
+    });
     const announce = (): void => {
       for (const endpoint of this.#endpoints.values()) endpoint.announce();
     };

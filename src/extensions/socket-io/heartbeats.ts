@@ -26,6 +26,10 @@ export class Heartbeats {
     }, SWEEP_MS).unref();
   }
 
+  get isIdle(): boolean {
+    return this.#awake.size === 0;
+  }
+
   wake(namespace: Sweepable): void {
     this.#awake.add(namespace);
   }

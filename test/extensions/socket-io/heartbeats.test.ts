@@ -34,8 +34,16 @@ test('idle namespaces have no timers and send nothing', async () => {
   await sim.runAsync(20_000);
   expect([sent, vi.getTimerCount()]).toEqual([Array(4).fill('/'), 2]);
   await Promise.all(['n0', 'n1'].map((name) => sim.cluster(name).leave()));
-  await sim.runAsync(6000);
+  await sim.runAsync(16_000);
   expect(vi.getTimerCount()).toBe(0);
+});
+
+test('a server whose cluster has left stops waiting for the others', async () => {
+  const { sim, a } = await start(['/']);
+  expect(await a[0].serverCount()).toBe(2);
+  await sim.cluster('n0').leave();
+  await sim.runAsync(13_000);
+  expect(await a[0].serverCount()).toBe(1);
 });
 
 test('a server counts in an idle namespace until it has been silent for 10 s, and again when it is back', async () => {
