@@ -415,6 +415,23 @@ describe('registry.fetch', () => {
     expect(seen.filter((line) => line.startsWith('n0')).length).toBeGreaterThan(15);
   });
 
+  it.runIf(IS_UNDICI)("keeps calling an instance after the caller's own upload has failed", LONG, async () => {
+    const { fetch, registry } = await service();
+    for (const name of 'ab') {
+      const address = await listen(({ method }, response) => response[method === 'POST' ? 'write' : 'end'](name));
+      await registry.register({ name: 'web', ...address });
+    }
+    const { readable, writable } = new TransformStream();
+    const writer = writable.getWriter();
+    void writer.write(new Uint8Array(5));
+    const read = (await fetch(WEB, { method: 'POST', body: readable, duplex: 'half' })).text();
+    await Promise.all([expect(read).rejects.toThrow(), writer.abort(new Error('its user has gone'))]);
+    await new Promise(setImmediate);
+    const names = new Set();
+    for (let i = 0; i < 60; i++) names.add(await (await fetch(WEB)).text());
+    expect(names.size).toBe(2);
+  });
+
   it('ejects no instance for sporadic 5xx, and at most half of them when all answer 5xx', LONG, async () => {
     let calls = 0;
     const sporadic = await service((_, response) => response.writeHead(++calls % 5 ? 500 : 200).end(), answers);

@@ -124,7 +124,7 @@ export class ServiceFetch {
         const base = this.#originOf(protocol, instance);
         const responder = { instance, upstream, origins: [origin, base] };
         const exchange = await this.#send(request, base, href.slice(origin.length), responder);
-        this.#report(call, upstream, exchange, request.source.signal);
+        this.#report(call, upstream, exchange, request);
         return [exchange.response, responder];
       } catch (error) {
         const failure = request.source.signal?.aborted ? 'aborted' : failureOf(error);
@@ -165,8 +165,9 @@ export class ServiceFetch {
     call: Call<unknown>,
     upstream: Upstream<unknown>,
     { response, release }: Exchange,
-    signal?: AbortSignal,
+    request: ServiceRequest,
   ): void {
+    const { signal } = request.source;
     if (response.status >= 500) {
       this.#outliers.failed(call, upstream.candidates());
       afterBody(response, release);
@@ -180,8 +181,9 @@ export class ServiceFetch {
     unlessReading(response, call.ok);
     afterBody(response, (wasReading, error) => {
       release();
-      // Programs end an event stream by aborting or cancelling its body, which says nothing about the instance.
-      const isBroken = error !== undefined && !signal?.aborted;
+      // Programs end an event stream by aborting or cancelling its body, which says nothing about the instance. Nor
+      // does an error during the caller's own upload, which may be that of its source.
+      const isBroken = error !== undefined && !signal?.aborted && !hasStreamBody(request);
       if (isBroken && wasReading) call.failed();
       // A body may break before its reader begins, but a healthy instance also gives up on one that nobody reads.
       else if (isBroken || (wasReading && signal?.reason?.name === 'TimeoutError'))
