@@ -69,7 +69,7 @@ test('100 alarms that are due with one that ends its process keep their attempts
 
 test.each([
   { workMs: 2000, crashesMax: 6 },
-  { workMs: 2000, fuseMs: 1000, downMs: 10_000, crashesMax: 6 },
+  { workMs: 2000, fuseMs: 1000, downMs: 10_000, crashesMax: 7 },
   { workMs: 200, hosts: 3, crashesMax: 5 },
   { workMs: 200, poisons: 3, crashesMax: 12 },
 ])('only the alarms that end their process are given up: %j', LONG, expectOnlyPoisonGivenUp);
@@ -77,7 +77,7 @@ test.each([
 test.each([
   { workMs: 10, crashesMax: 4 },
   { workMs: 2000, crashesMax: 6 },
-  { workMs: 2000, fuseMs: 1000, downMs: 10_000, crashesMax: 9 },
+  { workMs: 2000, fuseMs: 1000, downMs: 10_000, crashesMax: 7 },
   { workMs: 200, hosts: 3, crashesMax: 5 },
   { workMs: 200, poisons: 3, crashesMax: 12 },
 ])("with a program's own store, only the alarms that end their process are given up: %j", LONG, (options) =>

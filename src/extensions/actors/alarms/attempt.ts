@@ -7,7 +7,7 @@ import type { Session } from '../states.ts';
 import type { StoredActor, StoredAlarm } from '../store.ts';
 import type { AlarmRun } from '../types.ts';
 import { ALARM } from '../wire.ts';
-import { crashesOf, withCrashes } from './due-marks.ts';
+import { CYCLE_MS, crashesOf, withCrashes } from './due-marks.ts';
 import type { ShardAlarms } from './shard-alarms.ts';
 import { type RunningAttempt, SUSPECT_CRASHES, type Suspects } from './suspects.ts';
 
@@ -121,7 +121,8 @@ export class AlarmAttempt {
     // Neither number depends on `crashes`, so a count that was misread cannot lengthen the backoff.
     const blamed = failures + 1;
     const spared = Math.max(failures, 1);
-    const dueAt = this.#retryAt(blamed);
+    // The mark must not take the retry beyond its backoff.
+    const dueAt = Math.min(this.#retryAt(blamed), host.wallMs() + backoffMs(RETRY, blamed, 0) - CYCLE_MS);
     const commit = async (count: number): Promise<void> => {
       session.write(key, moved(stored, count, dueAt, crashes + 1), NEVER);
       await session.confirm();

@@ -5,7 +5,7 @@
 import type { StoredActor, StoredAlarm } from '../store.ts';
 
 /** A count of n is a `dueAt` with the remainder n * STEP_MS when divided by CYCLE_MS. A prime step avoids round times. */
-const CYCLE_MS = 256;
+export const CYCLE_MS = 256;
 const STEP_MS = 31;
 const COUNT_MAX = Math.floor(CYCLE_MS / STEP_MS);
 /** Release 0.6.0 has postponed a marked alarm by at least this. */
