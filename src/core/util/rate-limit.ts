@@ -1,23 +1,41 @@
 const SECOND_MS = 1000;
 
-/** Allows at most `perSecond` operations in a window of one second. The first operation after a window begins the next. */
+/** Allows at most `limit` operations or bytes in a window. The first call after a window begins the next. */
 export class FixedWindow {
-  readonly #perSecond: number;
+  readonly #limit: number;
+  readonly #windowMs: number;
   #beganMs: number;
   #count = 0;
 
-  constructor(perSecond: number, beganMs = Number.NEGATIVE_INFINITY) {
-    this.#perSecond = perSecond;
+  constructor(limit: number, beganMs = Number.NEGATIVE_INFINITY, windowMs = SECOND_MS) {
+    this.#limit = limit;
     this.#beganMs = beganMs;
+    this.#windowMs = windowMs;
   }
 
-  /** Counts one operation. Returns false when the current window is used up. */
-  spend(nowMs: number): boolean {
-    if (nowMs - this.#beganMs >= SECOND_MS) {
-      this.#beganMs = nowMs;
-      this.#count = 0;
-    }
-    return this.#count++ < this.#perSecond;
+  /** True from the first spend() of a window until it is renewed. */
+  get isUsed(): boolean {
+    return this.#count > 0;
+  }
+
+  /** Begins the next window if it is due. */
+  renew(nowMs: number): void {
+    if (nowMs - this.#beganMs < this.#windowMs) return;
+    this.#beganMs = nowMs;
+    this.#count = 0;
+  }
+
+  /** What the current window has left. It is negative when more was spent. */
+  left(nowMs: number): number {
+    this.renew(nowMs);
+    return this.#limit - this.#count;
+  }
+
+  /** Counts `amount` in any case. Returns false when the current window had not that much left. */
+  spend(nowMs: number, amount = 1): boolean {
+    const isAllowed = this.left(nowMs) >= amount;
+    this.#count += amount;
+    return isAllowed;
   }
 }
 

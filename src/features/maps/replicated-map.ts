@@ -410,9 +410,9 @@ export class ReplicatedMap {
 
   /** Defers all messages from other members until the returned function is called. Use it while a snapshot is read. */
   hold(): () => void {
-    this.#replica.hold();
+    this.#replica.restoration.hold();
     return () => {
-      this.#replica.release(this.#node.now());
+      this.#replica.restoration.release(this.#node.now());
       this.#node.wake();
     };
   }
@@ -422,7 +422,7 @@ export class ReplicatedMap {
    * several were restored). Also true when none was restored.
    */
   get knowsDeletionsSinceSnapshot(): boolean {
-    const { restoredMs } = this.#replica;
+    const restoredMs = this.#replica.restoration.latestMs;
     return restoredMs === 0 || this.#replica.historyMs(this.#node.now()) <= restoredMs;
   }
 

@@ -1,5 +1,6 @@
 import { bytesOf } from '../../../core/util/bytes.ts';
 import type { Prng } from '../../../core/util/prng.ts';
+import { FixedWindow } from '../../../core/util/rate-limit.ts';
 import { choosePartner } from '../reconcile/partners.ts';
 import type { StateEntry, StrategyName } from '../reconcile/port.ts';
 import { CHECKSUM_FIRST, RANGE, STRATEGY_BY_NAME } from '../reconcile/strategies.ts';
@@ -21,6 +22,7 @@ import type { PushWindow } from './push-window.ts';
 import { RecordRequests } from './record-requests.ts';
 import { type Announced, isFirst, ReplicaPeers } from './replica-peers.ts';
 import { newReplicaStats } from './replica-stats.ts';
+import { Restoration } from './restoration.ts';
 import { readRumors } from './rumors.ts';
 import type { SendBudget } from './send-budget.ts';
 import { Spreader, type SpreaderOptions } from './spreader.ts';
@@ -28,8 +30,6 @@ import { TombstoneCollector } from './tombstone-collector.ts';
 
 /** The approximate maximum of bytes that we send in answer to other members' requests, per gossip interval. */
 const GIVEN_BYTES_MAX = 8 << 20;
-/** Maximum number of messages that wait while a snapshot is read. */
-const HELD_MAX = 256;
 /**
  * A member that has not announced the map this long after its message is asked for it, ms. The message may have been
  * its last, which the withdrawal of its announcement has overtaken.
@@ -98,6 +98,7 @@ export class Replica {
   readonly store: MapStore;
   readonly stats = newReplicaStats();
   readonly spreader: Spreader;
+  readonly restoration = new Restoration((nowMs, ...message) => this.#handle(nowMs, ...message));
   readonly #options: ReplicaOptions;
   readonly #prng: Prng;
   readonly #send: Send;
@@ -114,8 +115,6 @@ export class Replica {
   readonly #requests: RecordRequests;
   /** When the wall clock's next second begins after the last tick(). Values expire by the second. */
   #sweepMs: number;
-  /** When tick() last reset the budget GIVEN_BYTES_MAX. */
-  #renewedMs: number;
   /** The next member on the ring that has the map, if our direct successor does not have it. */
   #next: string | undefined;
   /**
@@ -134,24 +133,11 @@ export class Replica {
   #inherited: StateEntry[] = [];
   #writtenBefore = 0;
   /** The bytes of the values that exchanges have sent. */
-  #sent = 0;
-  /**
-   * The slots of the records that exchange partners turned out to lack after we restored a snapshot. The next complete
-   * exchange ends the collection, and these records are then spread to all members. undefined at all other times.
-   */
-  #lacked: Set<number> | undefined;
-  /** Bytes sent in answer to other members' requests in the current gossip interval (see GIVEN_BYTES_MAX). */
-  #given = 0;
-  /**
-   * The timestamp of the newest record in the restored snapshot; 0 if none was restored. With several snapshots, this
-   * is the earliest of those timestamps.
-   */
-  restoredMs = 0;
+  #sentBytes = 0;
+  /** Limits the bytes that we send in answer to other members' requests. */
+  readonly #given: FixedWindow;
   /** When to ask the peers that the directory does not list whether they still have the map. */
   #verifyMs = Number.POSITIVE_INFINITY;
-  /** The number of hold() calls that are not released yet, and the messages that are deferred until then. */
-  #holds = 0;
-  readonly #held: [from: string, kind: number, body: Uint8Array][] = [];
 
   constructor(
     nowMs: number,
@@ -191,8 +177,8 @@ export class Replica {
       },
       repeat: (to, body) => this.#say(to, BODY.repeated, body, false),
       sending: (slot, bytes) => {
-        this.#sent += bytes;
-        this.#lacked?.add(slot);
+        this.#sentBytes += bytes;
+        this.restoration.noteSent(slot);
       },
       finished: (report, atMs) => this.#finished(atMs, report),
     });
@@ -224,7 +210,7 @@ export class Replica {
       wallMs: () => store.wallMs,
     });
     this.#sweepMs = nowMs + 1000;
-    this.#renewedMs = nowMs;
+    this.#given = new FixedWindow(GIVEN_BYTES_MAX, nowMs, options.gossipMs);
     this.#schedule = new ExchangeSchedule(nowMs, options.intervalMs, prng);
     this.#collectedMs = nowMs + Math.floor((prng.unit() - 0.25) * options.collector.intervalMs);
   }
@@ -276,7 +262,7 @@ export class Replica {
   }
 
   get #followsRing(): boolean {
-    return this.spreader.isRepaired && this.#holds === 0;
+    return this.spreader.isRepaired && !this.restoration.isReading;
   }
 
   /**
@@ -320,8 +306,7 @@ export class Replica {
    * of them, and some may have been deleted since. The next exchange shows which records the others lack.
    */
   noteRestored(nowMs: number, latestMs: number): void {
-    if (latestMs > 0) this.restoredMs = Math.min(this.restoredMs || latestMs, latestMs);
-    this.#lacked ??= new Set();
+    this.restoration.noteRestored(latestMs);
     this.#owners.reviewLater();
     this.#initialSync.reset();
     this.#schedule.now(nowMs);
@@ -329,25 +314,8 @@ export class Replica {
 
   /** Handles a message about this map from another member. `kind` is a value of BODY, or RECORDS. */
   receive(nowMs: number, from: string, kind: number, body: Uint8Array): void {
-    if (this.#holds === 0) this.#handle(nowMs, from, kind, body);
-    else if (this.#held.push([from, kind, body]) > HELD_MAX) this.#handleHeld(nowMs);
-  }
-
-  /**
-   * Defers the messages of other members until release(). This is used while a snapshot is read. Otherwise another
-   * member could send us the records of our previous process before the snapshot has restored them. We would not
-   * recognize those records as ours, and would delete them.
-   */
-  hold(): void {
-    this.#holds++;
-  }
-
-  release(nowMs: number): void {
-    if (--this.#holds === 0) this.#handleHeld(nowMs);
-  }
-
-  #handleHeld(nowMs: number): void {
-    for (const [from, kind, body] of this.#held.splice(0)) this.#handle(nowMs, from, kind, body);
+    if (this.restoration.isReading) this.restoration.defer(nowMs, from, kind, body);
+    else this.#handle(nowMs, from, kind, body);
   }
 
   #handle(nowMs: number, from: string, kind: number, body: Uint8Array): void {
@@ -367,7 +335,7 @@ export class Replica {
         this.#hear({ nowMs, peer: from, by: 'forward' }, body);
         break;
       case BODY.want:
-        this.#sendWanted(from, body);
+        this.#sendWanted(nowMs, from, body);
         break;
       case BODY.exchange:
       case BODY.repeated:
@@ -414,13 +382,13 @@ export class Replica {
     this.#exchanges.work(nowMs);
     if (this.store.log.writers !== writers) this.#owners.reviewLater();
     this.#schedule.endTurn(nowMs, this.checksum);
-    if (this.#handover?.advance(nowMs, this.#sent)) this.#handover = undefined;
+    if (this.#handover?.advance(nowMs, this.#sentBytes)) this.#handover = undefined;
     return this.#initialSync.advance(nowMs) || this.#exchanges.hasWork;
   }
 
   /** When tick() is due. */
   get dueMs(): number {
-    const isIdle = this.#exchanges.isIdle && !this.store.awaitsTime && this.#given === 0;
+    const isIdle = this.#exchanges.isIdle && !this.store.awaitsTime && !this.#given.isUsed;
     const checkMs = isIdle ? Number.POSITIVE_INFINITY : this.#sweepMs;
     const ownMs = Math.min(
       checkMs,
@@ -440,7 +408,6 @@ export class Replica {
 
   /** Does everything that is due. Call work() afterwards. */
   tick(nowMs: number): void {
-    const { gossipMs } = this.#options;
     this.store.sweep();
     this.store.restamper.tick(nowMs);
     this.#exchanges.tick(nowMs, (peer) => this.#replicaPeers.mayShare(peer));
@@ -448,10 +415,7 @@ export class Replica {
     this.#history.tick(nowMs);
     this.#owners.tick(nowMs);
     this.#sweepMs = nowMs + 1000 - (this.store.wallMs % 1000);
-    if (nowMs >= this.#renewedMs + gossipMs) {
-      this.#renewedMs = nowMs;
-      this.#given = 0;
-    }
+    this.#given.renew(nowMs);
     if (nowMs >= this.#collectAtMs) {
       this.#collectedMs = nowMs;
       this.#owners.reviewAll(nowMs);
@@ -636,8 +600,7 @@ export class Replica {
     this.#history.noteCompared(nowMs, peer, isOpener, isOlder);
     const request = this.#replicaPeers.announces(peer) ? this.#owners.request() : undefined;
     if (request) this.#sayAnyLength(peer, BODY.endsWanted, request);
-    for (const slot of this.#lacked ?? []) if (this.store.table.has(slot)) this.spreader.add(slot, true);
-    this.#lacked = undefined;
+    for (const slot of this.restoration.takeLacked()) if (this.store.table.has(slot)) this.spreader.add(slot, true);
     if (this.#options.intervalMs > 0) this.#missed.noteCompared(nowMs, peer);
   }
 
@@ -657,16 +620,16 @@ export class Replica {
     if (rumors.names.length > 0) this.#requests.requestNamed(nowMs, from, rumors.names);
   }
 
-  #sendWanted(to: string, request: Uint8Array): void {
-    const bytes = this.#requests.answer(to, request, GIVEN_BYTES_MAX - this.#given);
+  #sendWanted(nowMs: number, to: string, request: Uint8Array): void {
+    const bytes = this.#requests.answer(to, request, this.#given.left(nowMs));
     if (bytes === undefined) this.stats.messagesRefused++;
-    else this.#given += bytes;
+    else this.#given.spend(nowMs, bytes);
   }
 
   #sendPurged(nowMs: number, to: string, request: Uint8Array): void {
-    if (this.#given > GIVEN_BYTES_MAX) return;
+    if (this.#given.left(nowMs) < 0) return;
     const answer = this.#history.answer(nowMs, to, request);
-    this.#given += answer.length;
+    this.#given.spend(nowMs, answer.length);
     this.#sayAnyLength(to, BODY.purged, answer);
   }
 
@@ -685,7 +648,8 @@ export class Replica {
     // Fold only up to `knownMs`, the time up to which we are sure to have all writes. Other members may have later
     // records that we lack. `knownMs` is the present if our deletion history spans the whole retention time. Otherwise
     // it is the time of the restored snapshot, or 0 without one.
-    const knownMs = nowMs - this.#history.sinceMs >= folds.keptMs ? wallMs : Math.min(wallMs, this.restoredMs);
+    const knownMs =
+      nowMs - this.#history.sinceMs >= folds.keptMs ? wallMs : Math.min(wallMs, this.restoration.latestMs);
     if (knownMs > 0 && isFirst(node, this.#replicaPeers.names))
       folds.fold(knownMs, () => this.#clock.haveAllAnswered(nowMs));
   }
