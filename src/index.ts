@@ -117,7 +117,7 @@ export type {
   SetOptions,
   SnapshotOptions,
 } from './features/maps/replicated-map.ts';
-export type { ExchangeMode, ExchangeReport } from './features/maps/replication/exchanges.ts';
+export type { ExchangeMode, ExchangeReport } from './features/maps/replication/exchange/exchanges.ts';
 export type { MapLimits } from './features/maps/store/limits.ts';
 export type { RestoredSnapshot } from './features/maps/store/snapshot.ts';
 export type { Check } from './features/registry/check.ts';

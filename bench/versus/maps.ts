@@ -9,7 +9,7 @@ import { bytesOf, textOf } from '../../src/core/util/bytes.ts';
 import { mixBits } from '../../src/core/util/hash.ts';
 import type { StateEntry } from '../../src/features/maps/reconcile/port.ts';
 import { CHECKSUM_FIRST } from '../../src/features/maps/reconcile/strategies.ts';
-import { Exchanges } from '../../src/features/maps/replication/exchanges.ts';
+import { Exchanges } from '../../src/features/maps/replication/exchange/exchanges.ts';
 import { MapStore } from '../../src/features/maps/store/map-store.ts';
 import { decodeValue, encodeValue, KEY_SPACE, recordKey, writerOf } from '../../src/features/maps/store/record.ts';
 import { KIND } from '../../src/features/maps/store/record-table.ts';

@@ -31,7 +31,7 @@ const ALIASES: Readonly<Record<string, object>> = {
 const MODULES: Readonly<Record<string, string>> = {
   ENTRIES_MAX: 'core/protocol/packets/update-queue.ts',
   HEADER_BYTES: 'agent/http/limits.ts',
-  MAPS_MAX: 'features/maps/replication/map-directory.ts',
+  MAPS_MAX: 'features/maps/replication/peers/map-directory.ts',
   MESSAGE_BYTES_MAX: 'features/maps/reconcile/codec.ts',
   UPDATE_BYTES_MAX: 'features/layers/leaves/update-log.ts',
   WANTED_MAX: 'features/layers/leaves/attached-leaves.ts',

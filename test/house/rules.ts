@@ -200,7 +200,7 @@ const EXCEPTIONS: Readonly<Record<string, readonly string[]>> = {
     '../../../core/kernels/js/map-records.ts',
   ],
   'src/features/maps/store/snapshot.ts': ['../../../core/kernels/js/hash64.ts'],
-  'src/features/maps/replication/packing.ts': ['node:zlib'],
+  'src/features/maps/replication/exchange/packing.ts': ['node:zlib'],
   // Jobs check JSON as actors do, and carry a thrown error as shards do. Both files have only pure functions.
   'src/extensions/jobs/sender.ts': ['../actors/json.ts'],
   'src/extensions/jobs/run.ts': ['../actors/json.ts', '../../features/shards/remote-error.ts'],

@@ -1,8 +1,8 @@
 import type { Clock } from '../../core/util/clock.ts';
 import type { MapOptions } from './map-options.ts';
 import type { ReplicatedMap } from './replicated-map.ts';
-import type { Holders } from './replication/map-directory.ts';
-import { isLiving, type MemberLike, type MemberSource, PeerTracker } from './replication/peers.ts';
+import type { Holders } from './replication/peers/map-directory.ts';
+import { isLiving, type MemberLike, type MemberSource, PeerTracker } from './replication/peers/peers.ts';
 import { type MapProblems, Replicator, type ReplicatorOptions, type StateMessage } from './replicator.ts';
 
 /** Shortest timer, ms. */

@@ -2,7 +2,7 @@ import { bytesOf } from '../../core/util/bytes.ts';
 import { HearsayError } from '../../core/util/errors.ts';
 import { BOOLEAN, choice, converted, MS, NUMBER, type Overrides } from '../../core/util/options.ts';
 import { STRATEGY_NAMES, type StrategyName } from './reconcile/port.ts';
-import type { ExchangeMode } from './replication/exchanges.ts';
+import type { ExchangeMode } from './replication/exchange/exchanges.ts';
 import type { ReplicaOptions } from './replication/replica.ts';
 import type { MapLimits } from './store/limits.ts';
 

@@ -1,4 +1,4 @@
-import { HANDOVER_MS_MAX } from './replication/handover.ts';
+import { HANDOVER_MS_MAX } from './replication/exchange/handover.ts';
 
 /**
  * Closed maps whose other holders have all failed. Such a holder may be behind a partition and lack the last writes, so

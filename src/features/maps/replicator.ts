@@ -15,7 +15,7 @@ import { recurringText } from './recurring-text.ts';
 import { ReplicatedMap } from './replicated-map.ts';
 import { BODY, isLaterKind, RECORDS } from './replication/body.ts';
 import { ClusterClock } from './replication/cluster-clock.ts';
-import type { HandoverOutcome } from './replication/handover.ts';
+import type { HandoverOutcome } from './replication/exchange/handover.ts';
 import {
   DIRECTORY,
   DIRECTORY_LIMITS,
@@ -25,13 +25,13 @@ import {
   MapDirectory,
   RESERVED_MAPS,
   SERVICES_MAP,
-} from './replication/map-directory.ts';
-import { PeerGate } from './replication/peer-gate.ts';
-import { isReachable, type Peer } from './replication/peers.ts';
-import { PushWindow } from './replication/push-window.ts';
+} from './replication/peers/map-directory.ts';
+import { PeerGate } from './replication/peers/peer-gate.ts';
+import { isReachable, type Peer } from './replication/peers/peers.ts';
+import type { Announced } from './replication/peers/replica-peers.ts';
+import { PushWindow } from './replication/push/push-window.ts';
+import { SendBudget } from './replication/push/send-budget.ts';
 import { type PeerChange, Replica, type ReplicaNode, type Sent } from './replication/replica.ts';
-import type { Announced } from './replication/replica-peers.ts';
-import { SendBudget } from './replication/send-budget.ts';
 import { checkLimits, type MapLimits } from './store/limits.ts';
 import { MapStore } from './store/map-store.ts';
 import { generationOf, nodeOf } from './store/record.ts';

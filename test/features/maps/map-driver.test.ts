@@ -5,7 +5,7 @@ import { encodeTags } from '../../../src/core/wire/tags.ts';
 import { zoneTags } from '../../../src/core/wire/zone.ts';
 import { MapDriver } from '../../../src/features/maps/map-driver.ts';
 import { BODY } from '../../../src/features/maps/replication/body.ts';
-import { writeEntries } from '../../../src/features/maps/replication/rumors.ts';
+import { writeEntries } from '../../../src/features/maps/replication/push/rumors.ts';
 import { encodeValue, KEY_SPACE, recordKey, writerOf } from '../../../src/features/maps/store/record.ts';
 import { TestClock } from '../../agent/view/stubs.ts';
 

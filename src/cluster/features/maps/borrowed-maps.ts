@@ -1,6 +1,6 @@
 import type { Clock } from '../../../core/util/clock.ts';
 import type { MapOptions } from '../../../features/maps/map-options.ts';
-import type { Peer } from '../../../features/maps/replication/peers.ts';
+import type { Peer } from '../../../features/maps/replication/peers/peers.ts';
 import type { ClusterMap } from './map.ts';
 import type { HeldMap } from './map-requests.ts';
 

@@ -1,5 +1,5 @@
 import type { Clock } from '../../../core/util/clock.ts';
-import type { ExchangeReport } from '../../../features/maps/replication/exchanges.ts';
+import type { ExchangeReport } from '../../../features/maps/replication/exchange/exchanges.ts';
 
 /** The longest that a read waits for a program, ms. */
 const FRESH_MS = 50;

@@ -21,7 +21,7 @@ import type {
   SetOptions,
   SnapshotOptions,
 } from '../../../features/maps/replicated-map.ts';
-import type { ExchangeReport } from '../../../features/maps/replication/exchanges.ts';
+import type { ExchangeReport } from '../../../features/maps/replication/exchange/exchanges.ts';
 import type { RestoredSnapshot } from '../../../features/maps/store/snapshot.ts';
 import { MAGIC, MAGIC_BYTES_MAX, newerVersionProblem } from '../../../features/maps/store/snapshot-version.ts';
 import { consumerOf } from '../../events/event-streams.ts';

@@ -4,7 +4,7 @@ import { type Handler, type Outcome, type Request, SERVICE } from '../../../core
 import { BoundedMap } from '../../../core/util/bounded-map.ts';
 import type { Clock } from '../../../core/util/clock.ts';
 import { isRecords } from '../../../core/wire/map-notes.ts';
-import { SHORT_PUSH_BYTES } from '../../../features/maps/replication/push-window.ts';
+import { SHORT_PUSH_BYTES } from '../../../features/maps/replication/push/push-window.ts';
 import type { StateMessage } from '../../../features/maps/replicator.ts';
 import type { MemberCalls } from '../calls/member-calls.ts';
 

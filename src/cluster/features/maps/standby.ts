@@ -5,7 +5,7 @@ import { errorMessage } from '../../../core/util/error-message.ts';
 import type { MapDriver } from '../../../features/maps/map-driver.ts';
 import { type MapOptions, resolveMapOptions } from '../../../features/maps/map-options.ts';
 import type { ReplicatedMap } from '../../../features/maps/replicated-map.ts';
-import type { Holders } from '../../../features/maps/replication/map-directory.ts';
+import type { Holders } from '../../../features/maps/replication/peers/map-directory.ts';
 import { checkLimits, type MapLimits } from '../../../features/maps/store/limits.ts';
 import { parseMixed } from '../../leaf/request.ts';
 import { CatchUp } from './catch-up.ts';

@@ -1,7 +1,7 @@
 import { bytesOf, textOf } from '../../../core/util/bytes.ts';
 import { MessageReader, MessageWriter } from '../reconcile/codec.ts';
 import type { MapStore } from '../store/map-store.ts';
-import type { Peer } from './peers.ts';
+import type { Peer } from './peers/peers.ts';
 
 /** How long the records of an expired owner are refused, ms, in case a member that was away brings them back. */
 const REFUSED_MS = 3_600_000;

@@ -9,23 +9,29 @@ import { copyEntry, isOwnerWriter, KEY_SPACE, nodeOf } from '../store/record.ts'
 import type { Arrival } from '../store/store-types.ts';
 import { BODY, RECORDS } from './body.ts';
 import type { ClusterClock } from './cluster-clock.ts';
-import { type ComparisonsPort, STALLED_MS } from './comparisons.ts';
 import { DeletionHistory } from './deletion-history.ts';
-import { ExchangeSchedule } from './exchange-schedule.ts';
-import { type ExchangeMode, type ExchangeReport, Exchanges, type Opening, type Reported } from './exchanges.ts';
-import { HANDOVER_MS_MAX, Handover, type HandoverRequest } from './handover.ts';
-import { InitialSync, type Synced } from './initial-sync.ts';
-import { MissedRecords } from './missed-records.ts';
+import { type ComparisonsPort, STALLED_MS } from './exchange/comparisons.ts';
+import { ExchangeSchedule } from './exchange/exchange-schedule.ts';
+import {
+  type ExchangeMode,
+  type ExchangeReport,
+  Exchanges,
+  type Opening,
+  type Reported,
+} from './exchange/exchanges.ts';
+import { HANDOVER_MS_MAX, Handover, type HandoverRequest } from './exchange/handover.ts';
+import { InitialSync, type Synced } from './exchange/initial-sync.ts';
+import { MissedRecords } from './exchange/missed-records.ts';
 import { OwnerExpiry } from './owner-expiry.ts';
-import { isReachable, type Peer } from './peers.ts';
-import type { PushWindow } from './push-window.ts';
-import { RecordRequests } from './record-requests.ts';
-import { type Announced, isFirst, ReplicaPeers } from './replica-peers.ts';
+import { isReachable, type Peer } from './peers/peers.ts';
+import { type Announced, isFirst, ReplicaPeers } from './peers/replica-peers.ts';
+import type { PushWindow } from './push/push-window.ts';
+import { RecordRequests } from './push/record-requests.ts';
+import { readRumors } from './push/rumors.ts';
+import type { SendBudget } from './push/send-budget.ts';
+import { Spreader, type SpreaderOptions } from './push/spreader.ts';
 import { newReplicaStats } from './replica-stats.ts';
 import { Restoration } from './restoration.ts';
-import { readRumors } from './rumors.ts';
-import type { SendBudget } from './send-budget.ts';
-import { Spreader, type SpreaderOptions } from './spreader.ts';
 import { TombstoneCollector } from './tombstone-collector.ts';
 
 /** The approximate maximum of bytes that we send in answer to other members' requests, per gossip interval. */

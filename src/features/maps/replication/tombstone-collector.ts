@@ -6,7 +6,7 @@ import type { RangeSum } from '../reconcile/port.ts';
 import type { MapStore } from '../store/map-store.ts';
 import { KEY_SPACE, recordKey } from '../store/record.ts';
 import { TOLERANCE_MS } from './cluster-clock.ts';
-import { isReachable, type Peer } from './peers.ts';
+import { isReachable, type Peer } from './peers/peers.ts';
 
 const NO_GROUP = new Uint8Array(0);
 /** The longest wait for a member to confirm that it has a tombstone, as a multiple of `intervalMs`. */

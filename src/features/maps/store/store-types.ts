@@ -41,7 +41,7 @@ export interface Arrival {
   readonly nowMs: number;
   readonly peer: string;
   readonly by: 'slices' | 'gossip' | 'exchange' | 'forward';
-  /** True for an exchange that brings many records (replication/download.ts). */
+  /** True for an exchange that brings many records (replication/exchange/download.ts). */
   readonly isDownload?: boolean;
 }
 

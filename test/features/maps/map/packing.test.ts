@@ -1,6 +1,6 @@
 // Messages of exchanges are packed for members that can read them.
 import { describe, expect, it } from 'vitest';
-import { packMessage, unpackMessage } from '../../../../src/features/maps/replication/packing.ts';
+import { packMessage, unpackMessage } from '../../../../src/features/maps/replication/exchange/packing.ts';
 import { Replicator } from '../../../../src/features/maps/replicator.ts';
 import { mapCluster } from './simulated.ts';
 

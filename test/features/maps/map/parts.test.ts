@@ -5,7 +5,7 @@ import { describe, expect, it } from 'vitest';
 import { bytesOf } from '../../../../src/core/util/bytes.ts';
 import { Prng } from '../../../../src/core/util/prng.ts';
 import { maps as mapsLayer } from '../../../../src/features/layers/maps.ts';
-import { readRumors } from '../../../../src/features/maps/replication/rumors.ts';
+import { readRumors } from '../../../../src/features/maps/replication/push/rumors.ts';
 import { ByteHeap, blockBytes } from '../../../../src/features/maps/store/byte-heap.ts';
 import { HybridClock } from '../../../../src/features/maps/store/clock.ts';
 import {

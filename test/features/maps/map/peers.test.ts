@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { STATUS } from '../../../../src/core/wire/constants.ts';
-import { type MemberLike, type Peer, PeerTracker } from '../../../../src/features/maps/replication/peers.ts';
+import { type MemberLike, type Peer, PeerTracker } from '../../../../src/features/maps/replication/peers/peers.ts';
 
 const PLAIN = {
   name: 'b',

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
-import { PushLog } from '../../../../src/features/maps/replication/push-log.ts';
-import { PushWindow } from '../../../../src/features/maps/replication/push-window.ts';
-import { readRumors } from '../../../../src/features/maps/replication/rumors.ts';
+import { PushLog } from '../../../../src/features/maps/replication/push/push-log.ts';
+import { PushWindow } from '../../../../src/features/maps/replication/push/push-window.ts';
+import { readRumors } from '../../../../src/features/maps/replication/push/rumors.ts';
 import { RecordTable } from '../../../../src/features/maps/store/record-table.ts';
 import { LONG } from '../../../helpers/long.ts';
 

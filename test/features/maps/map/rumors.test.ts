@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { bytesOf } from '../../../../src/core/util/bytes.ts';
-import { RecordRumors, readRumors } from '../../../../src/features/maps/replication/rumors.ts';
+import { RecordRumors, readRumors } from '../../../../src/features/maps/replication/push/rumors.ts';
 import { checkLimits } from '../../../../src/features/maps/store/limits.ts';
 import { MapStore } from '../../../../src/features/maps/store/map-store.ts';
 import { KEY_SPACE, recordKey } from '../../../../src/features/maps/store/record.ts';

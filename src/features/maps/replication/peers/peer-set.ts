@@ -1,4 +1,4 @@
-import type { Prng } from '../../../core/util/prng.ts';
+import type { Prng } from '../../../../core/util/prng.ts';
 
 /** Names of members. Adding, removing and drawing one take constant time. */
 export class PeerSet {

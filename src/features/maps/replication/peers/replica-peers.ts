@@ -1,5 +1,5 @@
-import { bytesOf } from '../../../core/util/bytes.ts';
-import { ringDistance, ringPosition } from '../../../core/util/ring.ts';
+import { bytesOf } from '../../../../core/util/bytes.ts';
+import { ringDistance, ringPosition } from '../../../../core/util/ring.ts';
 import { PeerSet } from './peer-set.ts';
 import { isReachable, type Peer } from './peers.ts';
 

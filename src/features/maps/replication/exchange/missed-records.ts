@@ -1,5 +1,5 @@
-import type { Prng } from '../../../core/util/prng.ts';
-import type { ReplicaPeers } from './replica-peers.ts';
+import type { Prng } from '../../../../core/util/prng.ts';
+import type { ReplicaPeers } from '../peers/replica-peers.ts';
 
 /** A record of this age is no longer on its way from its writer, ms. */
 const MISSED_MS = 1000;

@@ -1,5 +1,5 @@
-import { backoffMs } from '../../../core/util/backoff.ts';
-import { bytesEqual } from '../../../core/util/bytes.ts';
+import { backoffMs } from '../../../../core/util/backoff.ts';
+import { bytesEqual } from '../../../../core/util/bytes.ts';
 
 /** The timeout for the answer to a message of an exchange. */
 const TIMEOUT = { firstMs: 200, maxMs: 8000 };

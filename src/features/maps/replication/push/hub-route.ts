@@ -1,4 +1,4 @@
-import type { ReplicaPeers } from './replica-peers.ts';
+import type { ReplicaPeers } from '../peers/replica-peers.ts';
 
 /**
  * With at least this many writers within two gossip intervals, routing through a hub takes fewer packets than sending

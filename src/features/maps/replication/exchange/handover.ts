@@ -1,6 +1,6 @@
-import type { Prng } from '../../../core/util/prng.ts';
+import type { Prng } from '../../../../core/util/prng.ts';
+import type { ReplicaPeers } from '../peers/replica-peers.ts';
 import { CHECK_MS, Comparisons, type ComparisonsPort, MEMBERS, STALLED_MS } from './comparisons.ts';
-import type { ReplicaPeers } from './replica-peers.ts';
 
 /**
  * The time limit of a handover, ms. It applies even if the transfer makes progress, because the process is about to be

@@ -1,5 +1,5 @@
 import { brotliCompressSync, brotliDecompressSync } from 'node:zlib';
-import { MESSAGE_BYTES_MAX } from '../reconcile/codec.ts';
+import { MESSAGE_BYTES_MAX } from '../../reconcile/codec.ts';
 
 /** First byte of a packed message. It differs from every strategy id (STRATEGY_ID). */
 const PACKED = 0;

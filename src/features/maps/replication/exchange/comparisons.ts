@@ -1,6 +1,6 @@
-import { backoffMs } from '../../../core/util/backoff.ts';
-import type { Prng } from '../../../core/util/prng.ts';
-import { NO_MAP } from '../reconcile/port.ts';
+import { backoffMs } from '../../../../core/util/backoff.ts';
+import type { Prng } from '../../../../core/util/prng.ts';
+import { NO_MAP } from '../../reconcile/port.ts';
 import type { Reported } from './exchanges.ts';
 
 /**

@@ -1,6 +1,6 @@
-import type { Prng } from '../../../core/util/prng.ts';
+import type { Prng } from '../../../../core/util/prng.ts';
+import type { ReplicaPeers } from '../peers/replica-peers.ts';
 import { CHECK_MS, Comparisons, type ComparisonsPort, MEMBERS } from './comparisons.ts';
-import type { ReplicaPeers } from './replica-peers.ts';
 
 /**
  * A replica that has existed for this long, ms, is assumed to have found the other replicas. A new replica inherits the

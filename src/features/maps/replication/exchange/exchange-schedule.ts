@@ -1,5 +1,5 @@
-import { assert } from '../../../core/util/assert.ts';
-import type { Prng } from '../../../core/util/prng.ts';
+import { assert } from '../../../../core/util/assert.ts';
+import type { Prng } from '../../../../core/util/prng.ts';
 import type { ExchangeReport } from './exchanges.ts';
 
 /** The delay until the next exchange after one that found differences, ms. It is short, because there may be more. */

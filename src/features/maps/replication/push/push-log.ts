@@ -1,7 +1,7 @@
-import { MAP_LIMIT } from '../../../core/kernels/layout.ts';
-import { BoundedMap } from '../../../core/util/bounded-map.ts';
-import type { StateEntry } from '../reconcile/port.ts';
-import type { RecordTable } from '../store/record-table.ts';
+import { MAP_LIMIT } from '../../../../core/kernels/layout.ts';
+import { BoundedMap } from '../../../../core/util/bounded-map.ts';
+import type { StateEntry } from '../../reconcile/port.ts';
+import type { RecordTable } from '../../store/record-table.ts';
 import { PUSHES_MAX } from './push-window.ts';
 import { writeEntries } from './rumors.ts';
 

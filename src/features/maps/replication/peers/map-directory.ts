@@ -1,9 +1,9 @@
-import { bytesOf } from '../../../core/util/bytes.ts';
-import { type ResolvedMapOptions, resolveMapOptions } from '../map-options.ts';
-import { MessageReader, MessageWriter } from '../reconcile/codec.ts';
-import { checkLimits } from '../store/limits.ts';
-import type { MapStore } from '../store/map-store.ts';
-import { KEY_SPACE, recordKey } from '../store/record.ts';
+import { bytesOf } from '../../../../core/util/bytes.ts';
+import { type ResolvedMapOptions, resolveMapOptions } from '../../map-options.ts';
+import { MessageReader, MessageWriter } from '../../reconcile/codec.ts';
+import { checkLimits } from '../../store/limits.ts';
+import type { MapStore } from '../../store/map-store.ts';
+import { KEY_SPACE, recordKey } from '../../store/record.ts';
 import { isReachable, type Peer } from './peers.ts';
 
 /** The map in which members announce their maps. All members with MAPS_BIT that have any map share it. */

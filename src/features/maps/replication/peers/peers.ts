@@ -1,5 +1,5 @@
-import { STATUS } from '../../../core/wire/constants.ts';
-import { zoneOf } from '../../../core/wire/zone.ts';
+import { STATUS } from '../../../../core/wire/constants.ts';
+import { zoneOf } from '../../../../core/wire/zone.ts';
 
 /** What the replication of maps knows about another member. */
 export interface Peer {

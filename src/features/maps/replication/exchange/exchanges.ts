@@ -1,6 +1,6 @@
-import { assert } from '../../../core/util/assert.ts';
-import { BoundedMap } from '../../../core/util/bounded-map.ts';
-import { MessageReader, MessageWriter } from '../reconcile/codec.ts';
+import { assert } from '../../../../core/util/assert.ts';
+import { BoundedMap } from '../../../../core/util/bounded-map.ts';
+import { MessageReader, MessageWriter } from '../../reconcile/codec.ts';
 import {
   type Conversation,
   type ConversationStats,
@@ -8,9 +8,9 @@ import {
   type ReconcileStore,
   type Strategy,
   WINDOW_MAX,
-} from '../reconcile/port.ts';
-import { CHECKSUM_FIRST, STRATEGIES } from '../reconcile/strategies.ts';
-import type { MapStore } from '../store/map-store.ts';
+} from '../../reconcile/port.ts';
+import { CHECKSUM_FIRST, STRATEGIES } from '../../reconcile/strategies.ts';
+import type { MapStore } from '../../store/map-store.ts';
 import { DOWNLOAD_RECORDS, Download } from './download.ts';
 import { packMessage, unpackMessage } from './packing.ts';
 import { Retransmission } from './retransmission.ts';

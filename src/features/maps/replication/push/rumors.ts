@@ -1,7 +1,7 @@
-import { EntryReader, EntryWriter, entryBytesMax, MessageReader, MessageWriter } from '../reconcile/codec.ts';
-import type { Refused, StateEntry } from '../reconcile/port.ts';
-import type { MapStore } from '../store/map-store.ts';
-import type { RecordTable } from '../store/record-table.ts';
+import { EntryReader, EntryWriter, entryBytesMax, MessageReader, MessageWriter } from '../../reconcile/codec.ts';
+import type { Refused, StateEntry } from '../../reconcile/port.ts';
+import type { MapStore } from '../../store/map-store.ts';
+import type { RecordTable } from '../../store/record-table.ts';
 
 /** Maximum number of new records that wait to be sent. Further records are left to anti-entropy. */
 const HOT_MAX = 2048;

@@ -1,5 +1,5 @@
-import { BoundedMap } from '../../../core/util/bounded-map.ts';
-import type { WriterLog } from '../reconcile/writer-log.ts';
+import { BoundedMap } from '../../../../core/util/bounded-map.ts';
+import type { WriterLog } from '../../reconcile/writer-log.ts';
 import type { RecordName } from './rumors.ts';
 
 /** The pause before a request and between two requests, ms. A write that was only overtaken arrives meanwhile. */

@@ -1,8 +1,8 @@
-import { MessageReader, MessageWriter } from '../reconcile/codec.ts';
-import type { StateEntry } from '../reconcile/port.ts';
-import type { MapStore } from '../store/map-store.ts';
-import { nodeOf } from '../store/record.ts';
-import { BODY, RECORDS } from './body.ts';
+import { MessageReader, MessageWriter } from '../../reconcile/codec.ts';
+import type { StateEntry } from '../../reconcile/port.ts';
+import type { MapStore } from '../../store/map-store.ts';
+import { nodeOf } from '../../store/record.ts';
+import { BODY, RECORDS } from '../body.ts';
 import { isSentByName, type RecordName, RecordRumors, readNames, writeEntries, writeNames } from './rumors.ts';
 import { SequenceGaps } from './sequence-gaps.ts';
 

@@ -1,4 +1,4 @@
-import { PeerGate } from './peer-gate.ts';
+import { PeerGate } from '../peers/peer-gate.ts';
 
 /** Maximum number of pushes to one member whose result is awaited. */
 export const PUSHES_MAX = 4;

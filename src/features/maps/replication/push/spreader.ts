@@ -1,13 +1,13 @@
-import { bytesOf } from '../../../core/util/bytes.ts';
-import type { Prng } from '../../../core/util/prng.ts';
-import type { StateEntry } from '../reconcile/port.ts';
-import type { MapStore } from '../store/map-store.ts';
-import { KEY_SPACE, nodeOf } from '../store/record.ts';
-import type { Arrival } from '../store/store-types.ts';
-import { BODY, RECORDS } from './body.ts';
+import { bytesOf } from '../../../../core/util/bytes.ts';
+import type { Prng } from '../../../../core/util/prng.ts';
+import type { StateEntry } from '../../reconcile/port.ts';
+import type { MapStore } from '../../store/map-store.ts';
+import { KEY_SPACE, nodeOf } from '../../store/record.ts';
+import type { Arrival } from '../../store/store-types.ts';
+import { BODY, RECORDS } from '../body.ts';
+import { isFirst, type ReplicaPeers } from '../peers/replica-peers.ts';
 import { HubRoute } from './hub-route.ts';
 import { PushLog, type PushPort } from './push-log.ts';
-import { isFirst, type ReplicaPeers } from './replica-peers.ts';
 import { isSentByName, RecordRumors } from './rumors.ts';
 import type { SendBudget } from './send-budget.ts';
 
