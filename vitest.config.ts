@@ -11,7 +11,7 @@ const UNITS = [
   'test/agent/api/{blocking,json-list}.test.ts',
   'test/agent/dns/{budget,query,responder}.test.ts',
   'test/agent/input/{address-template,parse}.test.ts',
-  'test/cluster/{event-batcher,event-outbox,features/calls/owners,shared-runs,suspicion-report}.test.ts',
+  'test/cluster/{event-batcher,event-outbox,api/calls/owners,shared-runs,suspicion-report}.test.ts',
   'test/agent/dashboard/{field,text}.test.ts',
   'test/house/{agent-docs,guarantees,links,tuning}.test.ts',
   'test/lab/papers/*.test.ts',

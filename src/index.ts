@@ -2,6 +2,45 @@
  * hearsay: gossip membership, compatible with memberlist. This file exports the public API and nothing else.
  */
 
+export type { Combine, Combined, CombineOptions, Turnout } from './cluster/api/calls/combined.ts';
+export type { NearestOptions } from './cluster/api/calls/nearest.ts';
+export type { OwnersOptions } from './cluster/api/calls/owners.ts';
+export type { Answers, Question, QuestionHandler } from './cluster/api/calls/requests.ts';
+export type { ShardCallOptions, ShardClock, Shards, Singleton } from './cluster/api/calls/shards.ts';
+export {
+  ClusterMap,
+  type ClusterMapEvents,
+  type RestoreResult,
+  type SubscribeOptions,
+} from './cluster/api/maps/map.ts';
+export type {
+  Agreement,
+  AskOptions,
+  ClusterAdmin,
+  Coordinate,
+  DrainOptions,
+  News,
+  PruneOptions,
+  Reachability,
+  Spread,
+} from './cluster/api/operations/admin.ts';
+export type { ClusterKeys } from './cluster/api/operations/keys.ts';
+export type { ProgramReport, ShardActivity } from './cluster/api/operations/program-report.ts';
+export type { WarningStats } from './cluster/api/operations/warning-log.ts';
+export type { OldestOptions, ZoneInfo } from './cluster/api/operations/zones.ts';
+export type { Closable, ShutdownOptions } from './cluster/api/shutdown/shutdown-options.ts';
+export type { TopicStats } from './cluster/api/topics/topic-counters.ts';
+export type {
+  FlushOptions,
+  JsonListener,
+  JsonMessage,
+  PublishOptions,
+  SubscriptionOptions,
+  TopicGap,
+  TopicListener,
+  TopicMessage,
+  TopicOptions,
+} from './cluster/api/topics/topics.ts';
 export type { LeaveOptions } from './cluster/bridge/abort.ts';
 export type { BroadcastOptions, Delivery } from './cluster/bridge/delivery.ts';
 export type { KeyChangeOptions, KeyRotation, KeySurvey } from './cluster/bridge/key-rotation.ts';
@@ -19,45 +58,6 @@ export type {
   Message,
 } from './cluster/events/events.ts';
 export type { Logger, PartialLogger } from './cluster/events/logger.ts';
-export type { Combine, Combined, CombineOptions, Turnout } from './cluster/features/calls/combined.ts';
-export type { NearestOptions } from './cluster/features/calls/nearest.ts';
-export type { OwnersOptions } from './cluster/features/calls/owners.ts';
-export type { Answers, Question, QuestionHandler } from './cluster/features/calls/requests.ts';
-export type { ShardCallOptions, ShardClock, Shards, Singleton } from './cluster/features/calls/shards.ts';
-export {
-  ClusterMap,
-  type ClusterMapEvents,
-  type RestoreResult,
-  type SubscribeOptions,
-} from './cluster/features/maps/map.ts';
-export type {
-  Agreement,
-  AskOptions,
-  ClusterAdmin,
-  Coordinate,
-  DrainOptions,
-  News,
-  PruneOptions,
-  Reachability,
-  Spread,
-} from './cluster/features/operations/admin.ts';
-export type { ClusterKeys } from './cluster/features/operations/keys.ts';
-export type { ProgramReport, ShardActivity } from './cluster/features/operations/program-report.ts';
-export type { WarningStats } from './cluster/features/operations/warning-log.ts';
-export type { OldestOptions, ZoneInfo } from './cluster/features/operations/zones.ts';
-export type { Closable, ShutdownOptions } from './cluster/features/shutdown/shutdown-options.ts';
-export type { TopicStats } from './cluster/features/topics/topic-counters.ts';
-export type {
-  FlushOptions,
-  JsonListener,
-  JsonMessage,
-  PublishOptions,
-  SubscriptionOptions,
-  TopicGap,
-  TopicListener,
-  TopicMessage,
-  TopicOptions,
-} from './cluster/features/topics/topics.ts';
 export { Leaf, type LeafEventMap, type LeafMessage } from './cluster/leaf/leaf.ts';
 export type { LeafMap } from './cluster/leaf/map.ts';
 export type { LeafRegistration } from './cluster/leaf/offers.ts';

@@ -56,7 +56,7 @@ describe('the source tree', () => {
   test('the two threads of a cluster import only types from each other', () => {
     expect(src.flatMap((path) => threadComplaints(path, readText(path)))).toEqual([]);
     expect(threadComplaints('src/cluster/runtime/x.ts', "import { a } from '../features/a.ts';")).toHaveLength(1);
-    expect(threadComplaints('src/cluster/features/x.ts', "import { a } from '../runtime/a.ts';")).toHaveLength(1);
+    expect(threadComplaints('src/cluster/api/x.ts', "import { a } from '../runtime/a.ts';")).toHaveLength(1);
   });
 
   test('no file has a word that its room forbids', () => {

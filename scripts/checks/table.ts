@@ -152,7 +152,7 @@ function figures(): Check[] {
     figure('calls', 'alone', CALLS),
     figure('actors', 'alone', ACTORS),
     figure('alarms', 'alone', ACTORS),
-    figure('jobs', 'alone', [...CALLS, 'src/cluster/features/calls', 'src/extensions/jobs']),
+    figure('jobs', 'alone', [...CALLS, 'src/cluster/api/calls', 'src/extensions/jobs']),
     figure('isolation', 'alone', MESSAGES),
     figure('socket-io', 'alone', [...MESSAGES, 'src/extensions/socket-io']),
     figure('bench', 'alone', [...MEMBERSHIP, ...MAPS, 'src/cluster', 'src/core/transport'], '', 'program'),

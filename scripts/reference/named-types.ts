@@ -4,8 +4,8 @@
 export const SUPPORTING: Readonly<Record<string, string>> = {
   'extensions/actors/host': 'ActorsCluster',
   'cluster/runtime/event-outbox': 'EventStats',
-  'cluster/features/calls/requests': 'Answer',
-  'cluster/features/operations/zones': 'ZoneLinkTraffic',
+  'cluster/api/calls/requests': 'Answer',
+  'cluster/api/operations/zones': 'ZoneLinkTraffic',
   'core/kernels/contract': 'BackendName',
   'core/protocol/base/stats': 'ZoneBytes',
   'core/protocol/base/types': 'MemberEventName',

@@ -25,7 +25,7 @@ export const PAGES: readonly Page[] = [
   main('messages', /delivery|combined|requests|topics\.ts/, 'broadcasts, requests and topics'),
   main('services', /^\.\/features\/registry\//, 'service discovery'),
   main('shards', /shards|alarm/, 'shards and singletons'),
-  main('maps', /features\/maps\//, 'replicated maps'),
+  main('maps', /(features|api)\/maps\//, 'replicated maps'),
   main(
     'admin',
     /admin|key|stats|suspicion|calls\/|latency|program-report|topic-counters|warning-log/,

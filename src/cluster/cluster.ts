@@ -15,6 +15,49 @@ import type { Registry, RegistryOptions } from '../features/registry/registry.ts
 import type { Services, ServicesOf } from '../features/registry/types.ts';
 import type { CallInterceptor, FencedOptions, ShardsOptions } from '../features/shards/types.ts';
 import { NOTICE } from '../features/topics/wire.ts';
+import { ClusterShards } from './api/calls/cluster-shards.ts';
+import type { Combine, Combined, CombineOptions } from './api/calls/combined.ts';
+import { LeafRequestHandler } from './api/calls/leaf-request-handler.ts';
+import { Leavers } from './api/calls/leavers.ts';
+import { MemberCalls } from './api/calls/member-calls.ts';
+import { distancesTo, type NearestOptions, nearestArguments, roundTripOf } from './api/calls/nearest.ts';
+import { chooseOwners, type OwnersOptions } from './api/calls/owners.ts';
+import { type Answers, type QuestionHandler, Requests } from './api/calls/requests.ts';
+import type { Shards, Singleton } from './api/calls/shards.ts';
+import type { ClusterMap } from './api/maps/map.ts';
+import type { MapPort } from './api/maps/map-port.ts';
+import type { MapRequest } from './api/maps/map-requests.ts';
+import type { MapWarning } from './api/maps/map-warnings.ts';
+import { ClusterMaps, checkMaps } from './api/maps/maps.ts';
+import { SendQueue } from './api/messages/send-queue.ts';
+import { ClusterAdmin } from './api/operations/admin.ts';
+import { ClusterKeys } from './api/operations/keys.ts';
+import { warnOfMissingAddon } from './api/operations/missing-addon.ts';
+import { WarningLog } from './api/operations/warning-log.ts';
+import {
+  keepZone,
+  metaArgument,
+  type OldestOptions,
+  oldestOf,
+  type ZoneInfo,
+  zonesOf,
+} from './api/operations/zones.ts';
+import { Entry } from './api/shutdown/entry.ts';
+import { failureWarner, lateCall } from './api/shutdown/late-calls.ts';
+import { RunningCalls } from './api/shutdown/running-calls.ts';
+import { type EndingNode, leave, shutDown } from './api/shutdown/shutdown.ts';
+import { LEAVE_MS, leaveArguments, type ShutdownOptions, shutdownArguments } from './api/shutdown/shutdown-options.ts';
+import { exitOnSignals } from './api/shutdown/signals.ts';
+import { type Missed, type Published, PubSub } from './api/topics/pubsub.ts';
+import {
+  type FlushOptions,
+  flushSignal,
+  type JsonListener,
+  type PublishOptions,
+  type SubscriptionOptions,
+  type TopicListener,
+  type TopicOptions,
+} from './api/topics/topics.ts';
 import { aborted, calledFromHere, type LeaveOptions, stopped } from './bridge/abort.ts';
 import { ATTACH, type Attachment, CRASH, MEET } from './bridge/attachment.ts';
 import {
@@ -37,54 +80,6 @@ import { LinkLane } from './events/link-lane.ts';
 import { logStart } from './events/log-lines.ts';
 import { type Logger, type PartialLogger, readableLogger, silentLogger, warn } from './events/logger.ts';
 import { perMessage, type TopicBatch } from './events/topic-batch.ts';
-import { ClusterShards } from './features/calls/cluster-shards.ts';
-import type { Combine, Combined, CombineOptions } from './features/calls/combined.ts';
-import { LeafRequestHandler } from './features/calls/leaf-request-handler.ts';
-import { Leavers } from './features/calls/leavers.ts';
-import { MemberCalls } from './features/calls/member-calls.ts';
-import { distancesTo, type NearestOptions, nearestArguments, roundTripOf } from './features/calls/nearest.ts';
-import { chooseOwners, type OwnersOptions } from './features/calls/owners.ts';
-import { type Answers, type QuestionHandler, Requests } from './features/calls/requests.ts';
-import type { Shards, Singleton } from './features/calls/shards.ts';
-import type { ClusterMap } from './features/maps/map.ts';
-import type { MapPort } from './features/maps/map-port.ts';
-import type { MapRequest } from './features/maps/map-requests.ts';
-import type { MapWarning } from './features/maps/map-warnings.ts';
-import { ClusterMaps, checkMaps } from './features/maps/maps.ts';
-import { ClusterAdmin } from './features/operations/admin.ts';
-import { ClusterKeys } from './features/operations/keys.ts';
-import { warnOfMissingAddon } from './features/operations/missing-addon.ts';
-import { WarningLog } from './features/operations/warning-log.ts';
-import {
-  keepZone,
-  metaArgument,
-  type OldestOptions,
-  oldestOf,
-  type ZoneInfo,
-  zonesOf,
-} from './features/operations/zones.ts';
-import { Entry } from './features/shutdown/entry.ts';
-import { failureWarner, lateCall } from './features/shutdown/late-calls.ts';
-import { RunningCalls } from './features/shutdown/running-calls.ts';
-import { type EndingNode, leave, shutDown } from './features/shutdown/shutdown.ts';
-import {
-  LEAVE_MS,
-  leaveArguments,
-  type ShutdownOptions,
-  shutdownArguments,
-} from './features/shutdown/shutdown-options.ts';
-import { exitOnSignals } from './features/shutdown/signals.ts';
-import { type Missed, type Published, PubSub } from './features/topics/pubsub.ts';
-import { SendQueue } from './features/topics/send-queue.ts';
-import {
-  type FlushOptions,
-  flushSignal,
-  type JsonListener,
-  type PublishOptions,
-  type SubscriptionOptions,
-  type TopicListener,
-  type TopicOptions,
-} from './features/topics/topics.ts';
 import {
   booleanArgument,
   dataArgument,
@@ -307,7 +302,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
     const { settings, signal, logger } = resolved;
     if (signal?.aborted) throw aborted(signal);
     const cluster = new Cluster(settings, readableLogger(logger), systemClock(settings.unref));
-    const loading = import('./features/large-parts.ts');
+    const loading = import('./api/large-parts.ts');
     loading.catch(() => undefined);
     cluster.#bridge = await startRuntime(resolved, cluster.#sink(), cluster.#lookups, signal);
     const { MapPort, ...largeParts } = await loading.catch((error: unknown) =>

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { oldestOf, zonesOf } from '../../src/cluster/features/operations/zones.ts';
+import { oldestOf, zonesOf } from '../../src/cluster/api/operations/zones.ts';
 import type { Member } from '../../src/cluster/members/member.ts';
 import { encodeTags } from '../../src/core/wire/tags.ts';
 import { zoneTags } from '../../src/core/wire/zone.ts';

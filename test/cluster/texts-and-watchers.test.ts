@@ -1,7 +1,7 @@
 // Text comes back as it was given, and one subscriber costs the same beside any number of others.
 import { expect, test, vi } from 'vitest';
-import { TopicCounters } from '../../src/cluster/features/topics/topic-counters.ts';
-import { Subscriptions } from '../../src/cluster/features/topics/topics.ts';
+import { TopicCounters } from '../../src/cluster/api/topics/topic-counters.ts';
+import { Subscriptions } from '../../src/cluster/api/topics/topics.ts';
 import { PrefixIndex } from '../../src/core/util/prefix-index.ts';
 import { joined } from '../helpers/simulations.ts';
 

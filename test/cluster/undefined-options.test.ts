@@ -38,7 +38,7 @@ test('a simulation, maps, services, shards and messages work with undefined opti
   const limits = unset(['keyBytes', 'valueBytes', 'records', 'ownRecords', 'totalBytes']);
   const map = a.map('m', { ...all('features/maps/map-options', 'MapOptions'), limits });
   map.setJson('k', 1, { ttlMs: undefined });
-  map.subscribe(all('cluster/features/maps/map', 'SubscribeOptions'));
+  map.subscribe(all('cluster/api/maps/map', 'SubscribeOptions'));
   expect([...map.keys({ prefix: undefined })]).toEqual(['k']);
 
   const registry = a.registry({ massLoss: all('features/registry/mass-loss', 'MassLossOptions') });
@@ -55,7 +55,7 @@ test('a simulation, maps, services, shards and messages work with undefined opti
 
   const singleton = all('features/shards/types', 'SingletonOptions');
   const shards = a.shards('s', { ...singleton, count: undefined, gain: () => 0, answer: () => 'ok' });
-  const reply = await shards.ask('k', '', all('cluster/features/calls/shards', 'ShardCallOptions'));
+  const reply = await shards.ask('k', '', all('cluster/api/calls/shards', 'ShardCallOptions'));
   expect(Buffer.from(reply).toString()).toBe('ok');
   b.shards('s', singleton);
   b.singleton('one', singleton);
@@ -63,11 +63,11 @@ test('a simulation, maps, services, shards and messages work with undefined opti
   await a.send('b', 'x', unset(['reliable', 'topic']));
   const delivery = await a.broadcast('x', { topic: undefined, ...all('cluster/bridge/delivery', 'BroadcastOptions') });
   expect(delivery.delivered).toBe(1);
-  await a.admin.agreement(all('cluster/features/operations/admin', 'AskOptions'));
-  await a.admin.prune(all('cluster/features/operations/admin', 'PruneOptions'));
-  await a.admin.drain('a', all('cluster/features/operations/admin', 'DrainOptions'));
-  expect(a.oldest(all('cluster/features/operations/zones', 'OldestOptions'))).toEqual(a.oldest());
-  expect(a.owners('k', all('cluster/features/calls/owners', 'OwnersOptions'))).toEqual(a.owners('k'));
+  await a.admin.agreement(all('cluster/api/operations/admin', 'AskOptions'));
+  await a.admin.prune(all('cluster/api/operations/admin', 'PruneOptions'));
+  await a.admin.drain('a', all('cluster/api/operations/admin', 'DrainOptions'));
+  expect(a.oldest(all('cluster/api/operations/zones', 'OldestOptions'))).toEqual(a.oldest());
+  expect(a.owners('k', all('cluster/api/calls/owners', 'OwnersOptions'))).toEqual(a.owners('k'));
   await b.leave(all('cluster/bridge/abort', 'LeaveOptions'));
-  await a.shutdown(all('cluster/features/shutdown/shutdown-options', 'ShutdownOptions'));
+  await a.shutdown(all('cluster/api/shutdown/shutdown-options', 'ShutdownOptions'));
 });

@@ -8,7 +8,7 @@ export default defineConfig({
     include: [
       'test/features/registry/fetch.test.ts',
       'test/core/calls/links.test.ts',
-      'test/cluster/features/{calls/requests,calls/shards,topics/leaf-topics}.test.ts',
+      'test/cluster/api/{calls/requests,calls/shards,topics/leaf-topics}.test.ts',
     ],
     // That test runs a program of the manual on Node.
     testNamePattern: /^(?!.*the deployment recipe)/,

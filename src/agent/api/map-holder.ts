@@ -1,4 +1,4 @@
-import type { MapRequest } from '../../cluster/features/maps/map-requests.ts';
+import type { MapRequest } from '../../cluster/api/maps/map-requests.ts';
 import { parseMixed } from '../../cluster/leaf/request.ts';
 import type { Cluster, HearsayError } from '../../index.ts';
 import { HttpError } from '../http/answers.ts';

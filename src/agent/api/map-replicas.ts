@@ -1,6 +1,6 @@
 // The replicas of programs' maps that API clients make the agent keep.
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { MapRequest } from '../../cluster/features/maps/map-requests.ts';
+import type { MapRequest } from '../../cluster/api/maps/map-requests.ts';
 import { bytesEqual } from '../../core/util/bytes.ts';
 import type { Cluster, ClusterMap, MapOptions } from '../../index.ts';
 import { HttpError } from '../http/answers.ts';

@@ -1,4 +1,4 @@
-import type { MapRequest } from '../../cluster/features/maps/map-requests.ts';
+import type { MapRequest } from '../../cluster/api/maps/map-requests.ts';
 import { errorMessage } from '../../core/util/error-message.ts';
 import type { AgentContext } from '../context.ts';
 import { HttpError, json } from '../http/answers.ts';

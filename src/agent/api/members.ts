@@ -1,4 +1,4 @@
-import { zoneNameOf } from '../../cluster/features/operations/zone-name.ts';
+import { zoneNameOf } from '../../cluster/api/operations/zone-name.ts';
 import type { Member } from '../../index.ts';
 import { consulTags } from '../consul/shapes.ts';
 import type { AgentContext } from '../context.ts';

@@ -1,4 +1,4 @@
-import { zoneNameOf } from '../../cluster/features/operations/zone-name.ts';
+import { zoneNameOf } from '../../cluster/api/operations/zone-name.ts';
 import type { Instance } from '../../index.ts';
 import type { AgentContext } from '../context.ts';
 import { HttpError, json } from '../http/answers.ts';

@@ -1,4 +1,4 @@
-import { distancesTo, roundTripsByName } from '../../cluster/features/calls/nearest.ts';
+import { distancesTo, roundTripsByName } from '../../cluster/api/calls/nearest.ts';
 import type { Clock } from '../../core/util/clock.ts';
 import type { Cluster } from '../../index.ts';
 import { HttpError } from '../http/answers.ts';

@@ -1,4 +1,4 @@
-import { zoneNameOf } from '../../cluster/features/operations/zone-name.ts';
+import { zoneNameOf } from '../../cluster/api/operations/zone-name.ts';
 import type { Clock } from '../../core/util/clock.ts';
 import { type Choice, choose } from '../../features/registry/choose.ts';
 import type { Cluster, Instance, Member, Registry } from '../../index.ts';

@@ -1,5 +1,5 @@
 import { readFile } from 'node:fs/promises';
-import { writeAtomically } from '../../cluster/features/maps/atomic-file.ts';
+import { writeAtomically } from '../../cluster/api/maps/atomic-file.ts';
 import type { Source } from '../../cluster/seeds/sources.ts';
 import type { Cluster, Member } from '../../index.ts';
 import type { SavedFile, SavedFiles } from '../system/saved-files.ts';

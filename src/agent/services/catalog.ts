@@ -1,4 +1,4 @@
-import { zoneNameOf } from '../../cluster/features/operations/zone-name.ts';
+import { zoneNameOf } from '../../cluster/api/operations/zone-name.ts';
 import type { Cluster, Instance, Member, Registry } from '../../index.ts';
 import { caughtUp } from './caught-up.ts';
 import { listedUnder, MemberInstances } from './member-instances.ts';

@@ -1,6 +1,6 @@
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { atomicWriter } from '../../cluster/features/maps/atomic-file.ts';
+import { atomicWriter } from '../../cluster/api/maps/atomic-file.ts';
 import type { SavedFile, SavedFiles } from '../system/saved-files.ts';
 import type { LocalServices } from './local-services.ts';
 

@@ -1,5 +1,5 @@
 import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises';
-import { zoneNameOf } from '../../cluster/features/operations/zone-name.ts';
+import { zoneNameOf } from '../../cluster/api/operations/zone-name.ts';
 import { backoffMs } from '../../core/util/backoff.ts';
 import type { Cluster, ClusterMap } from '../../index.ts';
 

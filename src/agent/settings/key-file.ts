@@ -1,4 +1,4 @@
-import { writeAtomically } from '../../cluster/features/maps/atomic-file.ts';
+import { writeAtomically } from '../../cluster/api/maps/atomic-file.ts';
 import { parseSource } from '../../cluster/seeds/sources.ts';
 import type { Cluster, ClusterOptions, HearsayError } from '../../index.ts';
 import type { AgentLog } from '../log.ts';

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
-import { writeAtomically } from '../../cluster/features/maps/atomic-file.ts';
+import { writeAtomically } from '../../cluster/api/maps/atomic-file.ts';
 
 // The key history is a file with the SHA-256 of every key that a keys file has held, one on each line. It is a separate
 // file, so that the keys file stays the plain list that Serf reads.

@@ -1,4 +1,4 @@
-import { distance } from '../../cluster/features/operations/admin.ts';
+import { distance } from '../../cluster/api/operations/admin.ts';
 import type { Clock } from '../../core/util/clock.ts';
 import type { Cluster, Coordinate } from '../../index.ts';
 import type { Network } from './messages.ts';

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import { Command } from 'commander';
-import type { ClusterMap } from '../../cluster/features/maps/map.ts';
+import type { ClusterMap } from '../../cluster/api/maps/map.ts';
 import { partition } from '../../core/transport/faulty.ts';
 import { formatAddress } from '../../core/util/address.ts';
 import { errorMessage } from '../../core/util/error-message.ts';

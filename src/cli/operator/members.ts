@@ -4,7 +4,7 @@ import { STATE_NAMES } from '../../agent/api/state.ts';
 import type { EventLine } from '../../agent/api/streams.ts';
 import type { AgentClient } from '../../agent/client.ts';
 import { InputError } from '../../agent/input/text.ts';
-import { zoneNameOf } from '../../cluster/features/operations/zone-name.ts';
+import { zoneNameOf } from '../../cluster/api/operations/zone-name.ts';
 import { formatHostPort } from '../../core/util/address.ts';
 import { parseList, parsePairs } from '../../core/util/parse.ts';
 import { printable } from '../../core/util/printable.ts';

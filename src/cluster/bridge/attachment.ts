@@ -1,7 +1,7 @@
 import type { Clock } from '../../core/util/clock.ts';
+import type * as LargeParts from '../api/large-parts.ts';
+import type { MapPort } from '../api/maps/map-port.ts';
 import type { Logger } from '../events/logger.ts';
-import type * as LargeParts from '../features/large-parts.ts';
-import type { MapPort } from '../features/maps/map-port.ts';
 import type { ClusterSettings } from '../options.ts';
 import type { Bridge, RuntimeSink } from './bridge.ts';
 

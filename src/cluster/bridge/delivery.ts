@@ -2,7 +2,7 @@ import { HearsayError } from '../../core/util/errors.ts';
 import { AS_IS, BOOLEAN, choice } from '../../core/util/options.ts';
 import type { BroadcastRequest, BroadcastResult } from '../../features/layers/broadcast/index.ts';
 import { MESSAGE_BYTES_MAX, PART_BYTES } from '../../features/layers/broadcast/part.ts';
-import type { TopicOptions } from '../features/topics/topics.ts';
+import type { TopicOptions } from '../api/topics/topics.ts';
 import { booleanArgument, optionsArgument } from '../input/arguments.ts';
 import { invalidValue } from '../input/describe.ts';
 

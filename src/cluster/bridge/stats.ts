@@ -5,8 +5,8 @@ import type { TransportStats } from '../../core/transport/transport.ts';
 import type { Latency } from '../../core/util/latency.ts';
 import type { MapUsage } from '../../features/maps/replicated-map.ts';
 import type { ShardStats } from '../../features/shards/types.ts';
-import type { WarningStats } from '../features/operations/warning-log.ts';
-import type { TopicStats } from '../features/topics/topic-counters.ts';
+import type { WarningStats } from '../api/operations/warning-log.ts';
+import type { TopicStats } from '../api/topics/topic-counters.ts';
 import type { EventStats } from '../runtime/event-outbox.ts';
 
 /** The counters of a node since its start, and its present state. */

@@ -4,8 +4,8 @@ import type { GossipEvent, MemberEventName, MemberInfo, ProtocolEvent } from '..
 import type { FeatureEvent, MapEvent } from '../../core/protocol/built-in.ts';
 import { formatAddress } from '../../core/util/address.ts';
 import type { WarningCode } from '../../core/util/errors.ts';
-import type { RequestEvent, RequestLayer } from '../features/calls/requests.ts';
-import type { Subscriptions } from '../features/topics/topics.ts';
+import type { RequestEvent, RequestLayer } from '../api/calls/requests.ts';
+import type { Subscriptions } from '../api/topics/topics.ts';
 import { checkEventNames } from '../input/mistakes.ts';
 import { type Member, toMember } from '../members/member.ts';
 import { EventStreams } from './event-streams.ts';

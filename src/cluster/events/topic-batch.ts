@@ -1,7 +1,7 @@
 import { isBatchEvent, splitBatch } from '../../core/protocol/base/events.ts';
 import type { GossipEvent } from '../../core/protocol/base/types.ts';
 import { BATCH_ENTRY_BYTES, countEntries, endOfEntry } from '../../core/wire/batch.ts';
-import type { Subscriptions } from '../features/topics/topics.ts';
+import type { Subscriptions } from '../api/topics/topics.ts';
 
 /** A batch of broadcasts with topics. It is queued once for each message, so that a message needs no event of its own. */
 export class TopicBatch {

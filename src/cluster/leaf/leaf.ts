@@ -13,14 +13,9 @@ import { labelBytes } from '../../core/wire/label.ts';
 import { PacketEnvelope } from '../../core/wire/packet.ts';
 import { FRAME, textField } from '../../features/layers/leaves/message.ts';
 import type { LeafAnswerer, LeafEngine, LeafEvent, LeafStats } from '../../features/leaf/engine.ts';
-import { aborted, stopped } from '../bridge/abort.ts';
-import { checkLeafMessage, type Delivery } from '../bridge/delivery.ts';
-import { systemClock } from '../bridge/system-clock.ts';
-import type { Message } from '../events/events.ts';
-import { type LogLevel, type PartialLogger, warn } from '../events/logger.ts';
-import type { Answers } from '../features/calls/requests.ts';
-import { failureWarner, lateCall } from '../features/shutdown/late-calls.ts';
-import { untilAborted } from '../features/topics/publish-signal.ts';
+import type { Answers } from '../api/calls/requests.ts';
+import { failureWarner, lateCall } from '../api/shutdown/late-calls.ts';
+import { untilAborted } from '../api/topics/publish-signal.ts';
 import {
   type FlushOptions,
   flushSignal,
@@ -29,7 +24,12 @@ import {
   publishOptions,
   type SubscriptionOptions,
   type TopicListener,
-} from '../features/topics/topics.ts';
+} from '../api/topics/topics.ts';
+import { aborted, stopped } from '../bridge/abort.ts';
+import { checkLeafMessage, type Delivery } from '../bridge/delivery.ts';
+import { systemClock } from '../bridge/system-clock.ts';
+import type { Message } from '../events/events.ts';
+import { type LogLevel, type PartialLogger, warn } from '../events/logger.ts';
 import {
   dataArgument,
   msArgument,

@@ -2,7 +2,7 @@ import { bytesOf, concatBytes, textOf } from '../../core/util/bytes.ts';
 import type { ServiceOptions } from '../../features/registry/registration.ts';
 import type { Meta, ServiceStatus } from '../../features/registry/types.ts';
 import type { InterestChange } from '../../features/topics/topic-index.ts';
-import type { TopicGap } from '../features/topics/topics.ts';
+import type { TopicGap } from '../api/topics/topics.ts';
 
 /** A service that a leaf offers. */
 export interface LeafService extends Omit<ServiceOptions<string, Meta>, 'check'> {

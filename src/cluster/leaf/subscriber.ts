@@ -1,9 +1,9 @@
 import { Backoff } from '../../core/util/backoff.ts';
 import { HearsayError } from '../../core/util/errors.ts';
 import type { InterestChange } from '../../features/topics/topic-index.ts';
+import { TopicCounters } from '../api/topics/topic-counters.ts';
+import { Subscriptions, type SubscriptionsPort } from '../api/topics/topics.ts';
 import { stopped } from '../bridge/abort.ts';
-import { TopicCounters } from '../features/topics/topic-counters.ts';
-import { Subscriptions, type SubscriptionsPort } from '../features/topics/topics.ts';
 import { LEAF_TOPICS_MAX, type Polled, parseMixed, piecesOf, type TopicRequest } from './request.ts';
 
 /** So many changes fit into a request, however their topics are escaped. */

@@ -16,7 +16,7 @@ export const NOTE = {
   map: 3,
   /** Records that are sent once to each member, not gossiped: hops left u8 | length of map name u8 | name | rumors. */
   records: 4,
-  /** A request to a member that holds a map, or its answer (cluster/features/maps/map-holders.ts). Needs MAPS_BIT. */
+  /** A request to a member that holds a map, or its answer (cluster/api/maps/map-holders.ts). Needs MAPS_BIT. */
   remote: 7,
 } as const;
 

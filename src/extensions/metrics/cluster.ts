@@ -1,5 +1,5 @@
+import type { ZoneInfo } from '../../cluster/api/operations/zones.ts';
 import type { ClusterStats } from '../../cluster/bridge/stats.ts';
-import type { ZoneInfo } from '../../cluster/features/operations/zones.ts';
 import { ROUND_TRIP_BOUNDS_MS } from '../../core/protocol/base/stats.ts';
 import { VERSION } from '../../core/util/version.ts';
 import { mapMetrics } from './maps.ts';

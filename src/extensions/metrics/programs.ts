@@ -1,5 +1,5 @@
+import type { TopicStats } from '../../cluster/api/topics/topic-counters.ts';
 import type { ClusterStats } from '../../cluster/bridge/stats.ts';
-import type { TopicStats } from '../../cluster/features/topics/topic-counters.ts';
 import { WARNING_CODES } from '../../core/util/warning-codes.ts';
 import { counter, gauge, zerosFor } from './metric.ts';
 import type { Metric } from './text.ts';

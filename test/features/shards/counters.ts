@@ -1,6 +1,6 @@
 // A simulated cluster whose shards hold lists of numbered calls, with the checks that all tests of shards
 // share.
-import type { Shards, Singleton } from '../../../src/cluster/features/calls/shards.ts';
+import type { Shards, Singleton } from '../../../src/cluster/api/calls/shards.ts';
 import { textOf } from '../../../src/core/util/bytes.ts';
 import { shardOfKey } from '../../../src/features/shards/hosts.ts';
 import type { ShardsOptions } from '../../../src/features/shards/types.ts';

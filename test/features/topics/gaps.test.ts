@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { TopicCounters } from '../../../src/cluster/features/topics/topic-counters.ts';
-import { Subscriptions } from '../../../src/cluster/features/topics/topics.ts';
+import { TopicCounters } from '../../../src/cluster/api/topics/topic-counters.ts';
+import { Subscriptions } from '../../../src/cluster/api/topics/topics.ts';
 import { encodeFrame } from '../../../src/features/layers/topics/frame.ts';
 import { lossesSince, RecentTopics } from '../../../src/features/topics/recent-topics.ts';
 import { TopicIndex } from '../../../src/features/topics/topic-index.ts';

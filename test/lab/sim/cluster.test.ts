@@ -1,8 +1,8 @@
 // Programs that take a Cluster, on simulated nodes.
 import { once } from 'node:events';
 import { describe, expect, it, vi } from 'vitest';
+import type { ClusterMap } from '../../../src/cluster/api/maps/map.ts';
 import { Cluster } from '../../../src/cluster/cluster.ts';
-import type { ClusterMap } from '../../../src/cluster/features/maps/map.ts';
 import type { Member } from '../../../src/cluster/members/member.ts';
 import { hasNativeClass } from '../../../src/core/kernels/native.ts';
 import { bytesOf, textOf } from '../../../src/core/util/bytes.ts';

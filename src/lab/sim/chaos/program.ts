@@ -1,5 +1,5 @@
+import type { ClusterMap } from '../../../cluster/api/maps/map.ts';
 import type { Cluster } from '../../../cluster/cluster.ts';
-import type { ClusterMap } from '../../../cluster/features/maps/map.ts';
 import type { Member } from '../../../cluster/members/member.ts';
 import { latin1, textOf } from '../../../core/util/bytes.ts';
 import { type CallId, type CallKind, DELETED, type ProcessId, type Report, type View } from './history.ts';

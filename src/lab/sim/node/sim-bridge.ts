@@ -1,3 +1,4 @@
+import { Groups, openRegistry } from '../../../cluster/api/large-parts.ts';
 import { ATTACH } from '../../../cluster/bridge/attachment.ts';
 import type {
   Bridge,
@@ -7,7 +8,6 @@ import type {
   RuntimeSink,
 } from '../../../cluster/bridge/bridge.ts';
 import { Cluster } from '../../../cluster/cluster.ts';
-import { Groups, openRegistry } from '../../../cluster/features/large-parts.ts';
 import type { SharedTableReader } from '../../../cluster/members/shared-table.ts';
 import { RuntimeCore } from '../../../cluster/runtime/core.ts';
 import { runMapCommands } from '../../../cluster/runtime/map-commands.ts';

@@ -1,5 +1,5 @@
+import { type MapEngine, MapPort } from '../../../cluster/api/maps/map-port.ts';
 import { warn } from '../../../cluster/events/logger.ts';
-import { type MapEngine, MapPort } from '../../../cluster/features/maps/map-port.ts';
 import { runMapCommands } from '../../../cluster/runtime/map-commands.ts';
 import { isFeatureEvent, isMemberEvent } from '../../../core/protocol/base/events.ts';
 import type { GossipEvent } from '../../../core/protocol/base/types.ts';

@@ -1,4 +1,4 @@
-import type { ClusterMap } from '../../../cluster/features/maps/map.ts';
+import type { ClusterMap } from '../../../cluster/api/maps/map.ts';
 import { textOf } from '../../../core/util/bytes.ts';
 import type { MapChange } from '../../../features/maps/replicated-map.ts';
 import type { Cells } from './model.ts';

@@ -1,5 +1,5 @@
+import type { ClusterMap } from '../../../cluster/api/maps/map.ts';
 import type { Cluster } from '../../../cluster/cluster.ts';
-import type { ClusterMap } from '../../../cluster/features/maps/map.ts';
 import type { Prng } from '../../../core/util/prng.ts';
 import type { SimNode } from '../node/sim-node.ts';
 import type { Simulation } from '../simulation.ts';

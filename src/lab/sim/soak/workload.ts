@@ -1,4 +1,4 @@
-import type { ClusterMap } from '../../../cluster/features/maps/map.ts';
+import type { ClusterMap } from '../../../cluster/api/maps/map.ts';
 import { HearsayError } from '../../../core/util/errors.ts';
 import type { Prng } from '../../../core/util/prng.ts';
 import { Model } from './model.ts';

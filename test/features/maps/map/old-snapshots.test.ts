@@ -2,7 +2,7 @@
 import { mkdtempSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import type { ClusterMap } from '../../../../src/cluster/features/maps/map.ts';
+import type { ClusterMap } from '../../../../src/cluster/api/maps/map.ts';
 import { Simulation } from '../../../../src/lab/sim/index.ts';
 import { suiteFolder } from '../../../helpers/folders.ts';
 import { LONG } from '../../../helpers/long.ts';

@@ -1,6 +1,6 @@
 // A row of this state machine that no test takes is either untested or unreachable.
 import { expect, it } from 'vitest';
-import { MAP_REQUEST, MapHolders } from '../../../../src/cluster/features/maps/map-holders.ts';
+import { MAP_REQUEST, MapHolders } from '../../../../src/cluster/api/maps/map-holders.ts';
 import { encodeMixed, parseMixed } from '../../../../src/cluster/leaf/request.ts';
 import { TestClock } from '../../../agent/view/stubs.ts';
 import { watchRows } from '../../../helpers/untaken-rows.ts';

@@ -1,5 +1,5 @@
+import type { Shards } from '../../../../cluster/api/calls/shards.ts';
 import type { Cluster } from '../../../../cluster/cluster.ts';
-import type { Shards } from '../../../../cluster/features/calls/shards.ts';
 import { errorMessage } from '../../../../core/util/error-message.ts';
 import type { HearsayError } from '../../../../core/util/errors.ts';
 import { Prng } from '../../../../core/util/prng.ts';

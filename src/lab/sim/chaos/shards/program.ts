@@ -1,5 +1,5 @@
+import type { Shards, Singleton } from '../../../../cluster/api/calls/shards.ts';
 import type { Cluster } from '../../../../cluster/cluster.ts';
-import type { Shards, Singleton } from '../../../../cluster/features/calls/shards.ts';
 import { textOf } from '../../../../core/util/bytes.ts';
 import type { HearsayError } from '../../../../core/util/errors.ts';
 import { HASH_START, hashBytes } from '../../../../core/util/hash.ts';

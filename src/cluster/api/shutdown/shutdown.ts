@@ -13,7 +13,7 @@ import { listNames } from '../../../features/topics/flushes.ts';
 import { encodeFarewell } from '../../leaf/request.ts';
 import type { MemberCalls } from '../calls/member-calls.ts';
 import type { ClusterMaps } from '../maps/maps.ts';
-import type { SendQueue } from '../topics/send-queue.ts';
+import type { SendQueue } from '../messages/send-queue.ts';
 import { Budget, PARTING_MS } from './budget.ts';
 import { Closer } from './closer.ts';
 import { ClusterWork, type WorkingNode } from './cluster-work.ts';

@@ -1,7 +1,7 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { describe, expect, it } from 'vitest';
+import { CALL_BYTES, SendQueue } from '../../../../src/cluster/api/messages/send-queue.ts';
 import { systemClock } from '../../../../src/cluster/bridge/system-clock.ts';
-import { CALL_BYTES, SendQueue } from '../../../../src/cluster/features/topics/send-queue.ts';
 import { type CommandDriver, CommandRunner } from '../../../../src/cluster/runtime/command-runner.ts';
 import { HearsayError } from '../../../../src/core/util/errors.ts';
 import { BATCH_MESSAGES_MAX } from '../../../../src/core/wire/batch.ts';
