@@ -191,20 +191,12 @@ export class RemoteOutlet extends Outlet implements TopicLinkOwner {
 
   onFrame({ kind, service, id, body }: Frame): boolean {
     this.#host.commit();
+    if (kind === FRAME.message) return this.#onSignal(service, id, body);
     if (kind === FRAME.goodbye) this.link?.break('it is leaving');
     else if (kind === FRAME.refusal) {
       this.#gap = undefined;
       this.#closeLink('refusal');
-    } else if (kind !== FRAME.message) return false;
-    else if (service === SIGNAL.changes) return this.#applyChanges(body);
-    else if (service === SIGNAL.sync) this.link?.send(SIGNAL.synced, id);
-    else if (service === SIGNAL.retire) this.#endLink();
-    else if (service === SIGNAL.ended && this.mode === 'ending') this.#closeLink('ended');
-    else if (this.mode === 'ending') return service === SIGNAL.ready || service === SIGNAL.none;
-    else if (service === SIGNAL.ready && this.mode === 'unknown') this.#route();
-    else if (service !== SIGNAL.none || this.mode !== 'unknown') return false;
-    else if (this.#hasSubscribed) this.#closeLink('first subscription');
-    else this.close(true, 'no subscriptions');
+    } else return false;
     return true;
   }
 
@@ -328,6 +320,34 @@ export class RemoteOutlet extends Outlet implements TopicLinkOwner {
       } else if (!result.value) this.close(true);
     }
     this.onProgress();
+  }
+
+  /** Returns false for a signal that the member may not send in this mode. */
+  #onSignal(signal: number, id: number, body: Uint8Array): boolean {
+    switch (signal) {
+      case SIGNAL.changes:
+        return this.#applyChanges(body);
+      case SIGNAL.sync:
+        this.link?.send(SIGNAL.synced, id);
+        return true;
+      case SIGNAL.retire:
+        this.#endLink();
+        return true;
+      case SIGNAL.ended:
+        if (this.mode !== 'ending') return false;
+        this.#closeLink('ended');
+        return true;
+      case SIGNAL.ready:
+      case SIGNAL.none:
+        // The member's answer to our dial may cross our SIGNAL.end, and is then ignored.
+        if (this.mode !== 'unknown') return this.mode === 'ending';
+        if (signal === SIGNAL.ready) this.#route();
+        else if (this.#hasSubscribed) this.#closeLink('first subscription');
+        else this.close(true, 'no subscriptions');
+        return true;
+      default:
+        return false;
+    }
   }
 
   #applyChanges(body: Uint8Array): boolean {
