@@ -27,7 +27,6 @@ import type { Shards, Singleton } from './api/calls/shards.ts';
 import type { ClusterMap } from './api/maps/map.ts';
 import type { MapPort } from './api/maps/map-port.ts';
 import type { MapRequest } from './api/maps/map-requests.ts';
-import type { MapWarning } from './api/maps/map-warnings.ts';
 import { ClusterMaps, checkMaps } from './api/maps/maps.ts';
 import { SendQueue } from './api/messages/send-queue.ts';
 import { ClusterAdmin } from './api/operations/admin.ts';
@@ -42,7 +41,7 @@ import {
   type ZoneInfo,
   zonesOf,
 } from './api/operations/zones.ts';
-import { Entry } from './api/shutdown/entry.ts';
+import { watchServers } from './api/shutdown/entry.ts';
 import { failureWarner, lateCall } from './api/shutdown/late-calls.ts';
 import { RunningCalls } from './api/shutdown/running-calls.ts';
 import { type EndingNode, leave, shutDown } from './api/shutdown/shutdown.ts';
@@ -78,7 +77,7 @@ import { EventBatcher } from './events/event-batcher.ts';
 import type { ClusterEvent, ClusterEventMap } from './events/events.ts';
 import { LinkLane } from './events/link-lane.ts';
 import { logStart } from './events/log-lines.ts';
-import { type Logger, type PartialLogger, readableLogger, silentLogger, warn } from './events/logger.ts';
+import { type Logger, type PartialLogger, readableLogger, silentLogger, type Warn, warn } from './events/logger.ts';
 import { perMessage, type TopicBatch } from './events/topic-batch.ts';
 import {
   booleanArgument,
@@ -147,7 +146,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
   /** Cancels the lookups of seeds. */
   readonly #lookups = new AbortController();
   readonly #warnings = new WarningLog();
-  readonly #warn: MapWarning = (code, fields, message) => {
+  readonly #warn: Warn = (code, fields, message) => {
     this.#warnings.add(code, message, this.#clock.now());
     warn(this.#logger, code, { cluster: this.name, ...fields }, message);
   };
@@ -767,14 +766,13 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
    * function that undoes it. Throws ERR_ARGUMENT_INVALID, also in a worker thread, which gets no signals.
    */
   shutdownOnSignals(options: ShutdownOptions = {}): () => void {
-    // An entry watches the connections of its server.
-    for (const [i, closable] of shutdownArguments(options).closables.entries()) new Entry(closable, i);
+    watchServers(shutdownArguments(options).closables);
     return exitOnSignals(this, () => this.shutdown(options));
   }
 
   /** Stops at once without announcing a leave, so the other members must detect the failure. Safe to call twice. */
   stop(): Promise<void> {
-    this.#stopping ??= this.#shutDown();
+    this.#stopping ??= this.#stop();
     return this.#stopping;
   }
 
@@ -823,7 +821,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
     };
   }
 
-  async #shutDown(): Promise<void> {
+  async #stop(): Promise<void> {
     const bridge = this.#bridge;
     if (!bridge) return;
     this.#forgetSignal();

@@ -72,3 +72,6 @@ export function readableLogger(logger: PartialLogger | undefined): Logger {
     logger[level](`hearsay: ${message} ${inspect(fields, { breakLength: Number.POSITIVE_INFINITY })}`);
   return { debug: line('debug'), info: line('info'), warn: line('warn'), error: line('error') };
 }
+
+/** Warns the operators of this node about something that only they can correct. */
+export type Warn = (code: WarningCode, fields: object, message: string) => void;

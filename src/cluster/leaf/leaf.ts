@@ -369,7 +369,7 @@ export class Leaf extends EventEmitter<LeafEventMap> implements AsyncDisposable 
 
   /** Stops at once without notifying the core members. Safe to call twice. */
   stop(): Promise<void> {
-    this.#stopping ??= this.#shutDown();
+    this.#stopping ??= this.#stop();
     return this.#stopping;
   }
 
@@ -378,7 +378,7 @@ export class Leaf extends EventEmitter<LeafEventMap> implements AsyncDisposable 
     await this.leave();
   }
 
-  async #shutDown(): Promise<void> {
+  async #stop(): Promise<void> {
     this.#forgetSignal();
     this.#lookups.abort();
     this.#subscriber.stop();

@@ -5,7 +5,8 @@ import type { MapCommand } from '../../../features/layers/maps.ts';
 import { MapDriver } from '../../../features/maps/map-driver.ts';
 import type { StateMessage } from '../../../features/maps/replicator.ts';
 import type { Bridge } from '../../bridge/bridge.ts';
-import { type MapWarning, mapWarnings } from './map-warnings.ts';
+import type { Warn } from '../../events/logger.ts';
+import { mapWarnings } from './map-warnings.ts';
 import { PushLinks, type PushLinksPort } from './push-links.ts';
 
 /** The engine, as its maps see it. */
@@ -24,7 +25,7 @@ export class MapPort {
   #commands: MapCommand[] = [];
   #lastId = 0;
 
-  constructor(engine: MapEngine, seed: number, clock: Clock, warn: MapWarning) {
+  constructor(engine: MapEngine, seed: number, clock: Clock, warn: Warn) {
     const { name, backend } = engine.hello;
     this.#engine = engine;
     this.driver = new MapDriver({

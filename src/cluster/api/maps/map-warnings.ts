@@ -1,18 +1,15 @@
 import type { Clock } from '../../../core/util/clock.ts';
-import type { WarningCode } from '../../../core/util/errors.ts';
 import { Throttle } from '../../../core/util/rate-limit.ts';
 import type { MapProblems } from '../../../features/maps/replicator.ts';
+import type { Warn } from '../../events/logger.ts';
 
 /** Pause between two warnings with the same code, ms. */
 const WARNING_MS = 60_000;
 
-/** Warns the operators of this node about something that only they can correct. */
-export type MapWarning = (code: WarningCode, fields: object, message: string) => void;
-
 /** Turns the problems of a node's maps into warnings. */
-export function mapWarnings(node: string, clock: Clock, warn: MapWarning): MapProblems {
+export function mapWarnings(node: string, clock: Clock, warn: Warn): MapProblems {
   const throttle = new Throttle(WARNING_MS);
-  const warnAtTimes: MapWarning = (code, fields, message) => {
+  const warnAtTimes: Warn = (code, fields, message) => {
     if (throttle.admits(clock.now(), code)) warn(code, fields, message);
   };
   return {

@@ -25,9 +25,9 @@ import type { ExchangeReport } from '../../../features/maps/replication/exchange
 import type { RestoredSnapshot } from '../../../features/maps/store/snapshot.ts';
 import { MAGIC, MAGIC_BYTES_MAX, newerVersionProblem } from '../../../features/maps/store/snapshot-version.ts';
 import { consumerOf } from '../../events/event-streams.ts';
+import type { Warn } from '../../events/logger.ts';
 import { checkEventNames, type EventNames } from '../../input/mistakes.ts';
 import { readStart, writeAtomically } from './atomic-file.ts';
-import type { MapWarning } from './map-warnings.ts';
 
 const BUFFER_DEFAULT = 1024;
 /** Timeout of an anti-entropy exchange with another member, ms. Normally the exchange ends by itself earlier. */
@@ -85,7 +85,7 @@ export class ClusterMap extends EventEmitter<ClusterMapEvents> {
   readonly #map: ReplicatedMap;
   readonly #clock: Clock;
   readonly #buffers = new PrefixIndex<EventBuffer<MapChange>>();
-  readonly #warn: MapWarning;
+  readonly #warn: Warn;
   readonly #forget: () => void;
   #handler: ConflictHandler | undefined;
   /** Callbacks that end the pending calls of synced(). */
@@ -94,7 +94,7 @@ export class ClusterMap extends EventEmitter<ClusterMapEvents> {
   #disk: Promise<unknown> = Promise.resolve();
 
   /** @internal Created by Cluster.map(). */
-  constructor(map: ReplicatedMap, clock: Clock, warn: MapWarning, forget: () => void) {
+  constructor(map: ReplicatedMap, clock: Clock, warn: Warn, forget: () => void) {
     super();
     checkEventNames('a map', this, { change: true, conflict: true } satisfies EventNames<ClusterMapEvents>);
     this.#map = map;

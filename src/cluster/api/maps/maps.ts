@@ -5,12 +5,12 @@ import { STATUS } from '../../../core/wire/constants.ts';
 import type { MapDriver } from '../../../features/maps/map-driver.ts';
 import type { MapOptions } from '../../../features/maps/map-options.ts';
 import type { MapUsage } from '../../../features/maps/replicated-map.ts';
+import type { Warn } from '../../events/logger.ts';
 import type { ClusterSettings } from '../../options.ts';
 import { BorrowedMaps } from './borrowed-maps.ts';
 import { ClusterMap } from './map.ts';
 import { MAP_REQUEST_MS, MapHolders } from './map-holders.ts';
 import { answerFrom, type HeldMap, isWrite, type MapRequest } from './map-requests.ts';
-import type { MapWarning } from './map-warnings.ts';
 import { StandbyMaps } from './standby-maps.ts';
 
 /** How long a leaving node waits for a handover of its maps that makes no progress, ms. */
@@ -23,7 +23,7 @@ export class ClusterMaps {
   readonly standbys: StandbyMaps;
   readonly #driver: MapDriver;
   readonly #clock: Clock;
-  readonly #warn: MapWarning;
+  readonly #warn: Warn;
   readonly #maps = new Map<string, HeldMap>();
   readonly #holders: MapHolders;
   readonly #borrowed: BorrowedMaps;
@@ -31,7 +31,7 @@ export class ClusterMaps {
   readonly #firstSyncs = new WeakMap<ClusterMap, Promise<number>>();
   #isLeaving = false;
 
-  constructor(driver: MapDriver, clock: Clock, warn: MapWarning, lostZones: Iterable<string>) {
+  constructor(driver: MapDriver, clock: Clock, warn: Warn, lostZones: Iterable<string>) {
     this.#driver = driver;
     this.#clock = clock;
     this.#warn = warn;

@@ -7,10 +7,10 @@ import { type MapOptions, resolveMapOptions } from '../../../features/maps/map-o
 import type { ReplicatedMap } from '../../../features/maps/replicated-map.ts';
 import type { Holders } from '../../../features/maps/replication/peers/map-directory.ts';
 import { checkLimits, type MapLimits } from '../../../features/maps/store/limits.ts';
+import type { Warn } from '../../events/logger.ts';
 import { parseMixed } from '../../leaf/request.ts';
 import { CatchUp } from './catch-up.ts';
 import { type HeldMap, isWrite, type MapRequest } from './map-requests.ts';
-import type { MapWarning } from './map-warnings.ts';
 import { fits, highestOf, limitsToRestore } from './standby-limits.ts';
 
 /** How long writes wait for the options of a new program, ms. It is well within a write's deadline (see MapWrites). */
@@ -22,7 +22,7 @@ const UNANNOUNCED = -1;
 export interface StandbyPort {
   readonly driver: MapDriver;
   readonly clock: Clock;
-  readonly warn: MapWarning;
+  readonly warn: Warn;
   open(name: string, options: MapOptions): HeldMap;
   ask(request: MapRequest): Promise<Uint8Array | undefined>;
 }

@@ -159,3 +159,12 @@ function mayCallBack(close: (done: () => void) => unknown): boolean {
     close.length > 0 || close.name.startsWith('bound ') || !/^[^(]*\(\s*\)/.test(source) || /\barguments\b/.test(source)
   );
 }
+
+/** Begins to watch the connections of the entries' servers, so that a later drain knows those that are open by then. */
+export function watchServers(closables: readonly Closable[]): void {
+  for (const closable of closables) {
+    const server = serverOf(closable);
+    if (server) ServerConnections.of(server);
+    if (isWebSocketServer(closable)) WebSocketClients.of(closable);
+  }
+}

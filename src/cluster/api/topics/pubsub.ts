@@ -20,9 +20,9 @@ import { SUBSCRIBED_MS, Subscriber } from '../../../features/topics/subscriber.t
 import { endOfMessage, leafOf, NOTICE, parseLosses, startOfTopic, textAt } from '../../../features/topics/wire.ts';
 import { stopped } from '../../bridge/abort.ts';
 import { type Bridge, layerCallerOf } from '../../bridge/bridge.ts';
+import type { Warn } from '../../events/logger.ts';
 import { dataArgument, topicArgument } from '../../input/arguments.ts';
 import type { MemberCalls } from '../calls/member-calls.ts';
-import type { MapWarning } from '../maps/map-warnings.ts';
 import type { RunningCalls } from '../shutdown/running-calls.ts';
 import { LeafFeeds } from './leaf-feeds.ts';
 import { untilAborted } from './publish-signal.ts';
@@ -59,7 +59,7 @@ export interface PubSubParts {
   readonly calls: MemberCalls;
   readonly hasExtensions: boolean;
   readonly queueBytes: number | undefined;
-  readonly warn: MapWarning;
+  readonly warn: Warn;
   readonly running: RunningCalls;
   queue(events: readonly (Missed | Published)[], taken: () => void, later?: (run: () => void) => void): void;
   readonly holdEvents: TopicsPort['holdEvents'];
