@@ -4,7 +4,10 @@ import { fairSliceMs } from '../../core/util/slice.ts';
 import { type MapChanges, POSTPONED_MAX } from './changes.ts';
 import { CHANGES_PER_KEY, idOf } from './merged-changes.ts';
 
-/** Listeners are behind when they have kept messages waiting for this long, ms. The maps that took time share it. */
+/**
+ * A map's listeners are behind when they have kept messages waiting for this long, ms. If the listeners of n maps have
+ * done so, each map gets 1/n of this time.
+ */
 const BEHIND_MS = 500;
 /** The most that waits for one map. Beyond it the oldest message is applied at once, so that all maps wait. */
 export const BACKLOG_BYTES_MAX = 16 * 1024 * 1024;
