@@ -25,9 +25,7 @@ const { name } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
 const inputs = [
   'src',
   'package.json',
-  ...['cached-commonjs', 'cached-modules', 'code-cache', 'library-cached', 'record-code-cache', 'worker-cached']
-    .concat('deferred-imports', 'internal-members', 'lazy-builtins')
-    .map((name) => `scripts/${name}.ts`),
+  ...['record-code-cache', 'deferred-imports', 'internal-members', 'lazy-builtins'].map((name) => `scripts/${name}.ts`),
   'tsconfig.json',
   ...['build', 'build-dashboard', 'constants', 'worker'].map((name) => `scripts/${name}.mjs`),
 ];
@@ -162,7 +160,7 @@ const bundles = [
     external: ['@napi-rs/nice'],
     isCompact: true,
   },
-  { ...cjs, entryPoints: { 'cjs/worker-cached': 'scripts/worker-cached.ts' } },
+  { ...cjs, entryPoints: { 'cjs/worker-cached': 'src/cluster/code-cache/worker-cached.ts' } },
 ];
 const common = { absWorkingDir: root, outdir: dist, bundle: true, platform: 'node', target: 'node20.17' };
 const built = await Promise.all(
@@ -212,7 +210,7 @@ console.log(`dist: built in ${((Date.now() - began.getTime()) / 1000).toFixed(1)
 
 /** The ES entry leaves the choice to package.json: Node gets the library with its code cache, a bundler the modules. */
 async function writeEntry(names) {
-  const contents = `import library from './scripts/library-cached.ts'; export const { ${names} } = library;`;
+  const contents = `import library from './src/cluster/code-cache/library-cached.ts'; export const { ${names} } = library;`;
   const files = { stdin: { contents, resolveDir: root }, outdir: undefined, outfile: 'dist/esm/library-cached.js' };
   const footer = { js: traced('library.js') };
   // An import keeps the original functions of node:fs when a test replaces them.

@@ -4,9 +4,9 @@
 import { once } from 'node:events';
 import { join } from 'node:path';
 import { BroadcastChannel, getEnvironmentData, isMainThread, setEnvironmentData } from 'node:worker_threads';
+import { runAndRecord } from '../src/cluster/code-cache/cached-commonjs.ts';
+import { loadAndRecord } from '../src/cluster/code-cache/cached-modules.ts';
 import type * as Hearsay from '../src/index.ts';
-import { runAndRecord } from './cached-commonjs.ts';
-import { loadAndRecord } from './cached-modules.ts';
 
 const channel = new BroadcastChannel('code cache');
 

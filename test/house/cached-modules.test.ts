@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { transformSync } from 'esbuild';
 import { expect, it } from 'vitest';
-import { asScript } from '../../scripts/cached-modules.ts';
+import { asScript } from '../../src/cluster/code-cache/cached-modules.ts';
 import { suiteFolder } from '../helpers/folders.ts';
 import { LONG } from '../helpers/long.ts';
 

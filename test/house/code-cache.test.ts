@@ -13,7 +13,7 @@ const file = join(folder, 'worker.cjs');
 const cache = `${file}.cache`;
 const source = (word) => `(async () => console.log((await import('node:path')).basename(__filename), '${word}'))();`;
 buildSync({
-  entryPoints: ['scripts/cached-commonjs.ts'],
+  entryPoints: ['src/cluster/code-cache/cached-commonjs.ts'],
   outfile: join(folder, 'tool.cjs'),
   bundle: true,
   platform: 'node',
