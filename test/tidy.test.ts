@@ -55,7 +55,7 @@ describe('the source tree', () => {
 
   test('the two threads of a cluster import only types from each other', () => {
     expect(src.flatMap((path) => threadComplaints(path, readText(path)))).toEqual([]);
-    expect(threadComplaints('src/cluster/runtime/x.ts', "import { a } from '../features/a.ts';")).toHaveLength(1);
+    expect(threadComplaints('src/cluster/runtime/x.ts', "import { a } from '../api/a.ts';")).toHaveLength(1);
     expect(threadComplaints('src/cluster/api/x.ts', "import { a } from '../runtime/a.ts';")).toHaveLength(1);
   });
 

@@ -220,7 +220,7 @@ export function importsOf(text: string): string[] {
   for (const pattern of [
     /\b(?:import|export)\s[^'";]*?\sfrom\s*['"]([^'"]+)['"]/g,
     /^\s*import\s*['"]([^'"]+)['"]/gm,
-    /\bimport\s*\(\s*['"]([^'"]+)['"]/g,
+    /\bimport\s*\(\s*['"]([^'"\n]+)['"]/g,
   ]) {
     for (const match of code.matchAll(pattern)) found.push(match[1] as string);
   }
