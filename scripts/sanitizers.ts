@@ -10,7 +10,7 @@ import { join, resolve } from 'node:path';
 import { newestChange } from './newest.mjs';
 
 const COPIED = [
-  ...['dist', 'modules', 'native/test', 'scripts', 'src', 'test'],
+  ...['dist', 'modules', 'native', 'scripts', 'src', 'test'],
   ...['package.json', 'tsconfig.json', 'vitest.config.ts'],
 ];
 const TESTS = [
