@@ -21,7 +21,7 @@ function findWorkerFile(): string {
 
 /**
  * Returns the file from which an engine's thread starts. The package has a loader beside the worker file that uses V8's
- * code cache (src/cluster/code-cache/code-cache.ts), and that loader is preferred. The worker file itself is used when it was copied
+ * code cache (cluster/code-cache/), and that loader is preferred. The worker file itself is used when it was copied
  * elsewhere without the loader, and on Bun and Deno.
  */
 export function engineFile(workerFile: string): URL {

@@ -1,5 +1,6 @@
 import { Buffer } from 'node:buffer';
 import { errorMessage } from '../../core/util/error-message.ts';
+import { WatchedSignals } from '../../core/util/watched-signals.ts';
 import { toJson } from '../actors/json.ts';
 import type { SubmitSettings } from './arguments.ts';
 import { batched } from './batched.ts';
@@ -7,7 +8,6 @@ import type { Channel } from './channel.ts';
 import type { Greeter } from './greeter.ts';
 import { type Job, JobQueue } from './job-queue.ts';
 import { RemoteWorker, type SenderPort } from './remote-worker.ts';
-import { Signals } from './signals.ts';
 import { TICK_MS } from './sleeper.ts';
 import { BATCH_MAX, bootOf, ENTRY_BYTES, JOB_BYTES_MAX, type LateReport } from './wire.ts';
 
@@ -29,7 +29,7 @@ export class Sender implements SenderPort {
   readonly #workers = new Map<string, RemoteWorker>();
   /** The members whose session this sender has ended. Their workers may not know that. */
   readonly #givenUp = new Set<string>();
-  readonly #signals = new Signals<Job>((job, signal) => this.#abort(job, signal));
+  readonly #signals = new WatchedSignals<Job>((job, signal) => this.#abort(job, signal));
   readonly #planSearch = batched(() => this.#search());
   #serial = 0;
   #sessions = 0;

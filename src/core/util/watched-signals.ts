@@ -1,10 +1,10 @@
-import { whenAborted } from '../../core/util/deadline.ts';
+import { whenAborted } from './deadline.ts';
 
 /**
  * Watches the signals of many items, with one listener for each signal. With a listener for each item, a shared signal
  * would warn of a leak and take quadratic time.
  */
-export class Signals<Item> {
+export class WatchedSignals<Item> {
   readonly #watched = new Map<AbortSignal, { readonly items: Set<Item>; readonly forget: () => void }>();
   readonly #onAbort: (item: Item, signal: AbortSignal) => void;
 
@@ -27,5 +27,10 @@ export class Signals<Item> {
     if (!watched?.items.delete(item) || watched.items.size > 0) return;
     watched.forget();
     this.#watched.delete(signal);
+  }
+
+  clear(): void {
+    for (const { forget } of this.#watched.values()) forget();
+    this.#watched.clear();
   }
 }
