@@ -1,7 +1,5 @@
 import { EventEmitter } from 'node:events';
 import { type InspectOptions, inspect } from 'node:util';
-import { SERVICE } from '../core/calls/request.ts';
-import type { GossipEvent } from '../core/protocol/base/types.ts';
 import type { Clock } from '../core/util/clock.ts';
 import { whenAborted } from '../core/util/deadline.ts';
 import type { EventBuffer } from '../core/util/event-buffer.ts';
@@ -14,25 +12,17 @@ import type { MapOptions } from '../features/maps/map-options.ts';
 import type { Registry, RegistryOptions } from '../features/registry/registry.ts';
 import type { Services, ServicesOf } from '../features/registry/types.ts';
 import type { CallInterceptor, FencedOptions, ShardsOptions } from '../features/shards/types.ts';
-import { NOTICE } from '../features/topics/wire.ts';
-import { ClusterShards } from './api/calls/cluster-shards.ts';
 import type { Combine, Combined, CombineOptions } from './api/calls/combined.ts';
-import { LeafRequestHandler } from './api/calls/leaf-request-handler.ts';
-import { Leavers } from './api/calls/leavers.ts';
-import { MemberCalls } from './api/calls/member-calls.ts';
 import { distancesTo, type NearestOptions, nearestArguments, roundTripOf } from './api/calls/nearest.ts';
 import { chooseOwners, type OwnersOptions } from './api/calls/owners.ts';
-import { type Answers, type QuestionHandler, Requests } from './api/calls/requests.ts';
+import type { Answers, QuestionHandler } from './api/calls/requests.ts';
 import type { Shards, Singleton } from './api/calls/shards.ts';
 import type { ClusterMap } from './api/maps/map.ts';
-import type { MapPort } from './api/maps/map-port.ts';
 import type { MapRequest } from './api/maps/map-requests.ts';
-import { ClusterMaps, checkMaps } from './api/maps/maps.ts';
-import { SendQueue } from './api/messages/send-queue.ts';
-import { ClusterAdmin } from './api/operations/admin.ts';
-import { ClusterKeys } from './api/operations/keys.ts';
+import type { ClusterMaps } from './api/maps/maps.ts';
+import type { ClusterAdmin } from './api/operations/admin.ts';
+import type { ClusterKeys } from './api/operations/keys.ts';
 import { warnOfMissingAddon } from './api/operations/missing-addon.ts';
-import { WarningLog } from './api/operations/warning-log.ts';
 import {
   keepZone,
   metaArgument,
@@ -42,12 +32,10 @@ import {
   zonesOf,
 } from './api/operations/zones.ts';
 import { watchServers } from './api/shutdown/entry.ts';
-import { failureWarner, lateCall } from './api/shutdown/late-calls.ts';
-import { RunningCalls } from './api/shutdown/running-calls.ts';
+import { lateCall } from './api/shutdown/late-calls.ts';
 import { type EndingNode, leave, shutDown } from './api/shutdown/shutdown.ts';
 import { LEAVE_MS, leaveArguments, type ShutdownOptions, shutdownArguments } from './api/shutdown/shutdown-options.ts';
 import { exitOnSignals } from './api/shutdown/signals.ts';
-import { type Missed, type Published, PubSub } from './api/topics/pubsub.ts';
 import {
   type FlushOptions,
   flushSignal,
@@ -57,28 +45,16 @@ import {
   type TopicListener,
   type TopicOptions,
 } from './api/topics/topics.ts';
-import { aborted, calledFromHere, type LeaveOptions, stopped } from './bridge/abort.ts';
+import { aborted, type LeaveOptions, stopped } from './bridge/abort.ts';
 import { ATTACH, type Attachment, CRASH, MEET } from './bridge/attachment.ts';
-import {
-  type Bridge,
-  layerCallerOf,
-  type RuntimeCommandName,
-  type RuntimeCommands,
-  type RuntimeHello,
-  type RuntimeSink,
-} from './bridge/bridge.ts';
+import type { RuntimeHello } from './bridge/bridge.ts';
 import type { BroadcastOptions, Delivery } from './bridge/delivery.ts';
 import { broadcastOptions } from './bridge/delivery.ts';
-import { LANE, laneOf, senderOf } from './bridge/event-rules.ts';
-import { type ClusterStats, withOwnStats } from './bridge/stats.ts';
+import type { ClusterStats } from './bridge/stats.ts';
 import { systemClock } from './bridge/system-clock.ts';
-import { Dispatch } from './events/dispatch.ts';
-import { EventBatcher } from './events/event-batcher.ts';
 import type { ClusterEvent, ClusterEventMap } from './events/events.ts';
-import { LinkLane } from './events/link-lane.ts';
 import { logStart } from './events/log-lines.ts';
-import { type Logger, type PartialLogger, readableLogger, silentLogger, type Warn, warn } from './events/logger.ts';
-import { perMessage, type TopicBatch } from './events/topic-batch.ts';
+import { type Logger, type PartialLogger, readableLogger, silentLogger } from './events/logger.ts';
 import {
   booleanArgument,
   dataArgument,
@@ -98,17 +74,13 @@ import { type Member, toMember } from './members/member.ts';
 import { handleOf, type MemberHandle } from './members/member-reader.ts';
 import { MemberSnapshot } from './members/member-snapshot.ts';
 import type { ClusterOptions, ClusterSettings } from './options.ts';
+import { ClusterParts } from './parts.ts';
 import type { Seeds } from './seeds/lookup.ts';
 import { noteStart } from './start/repeated-start.ts';
 import { startRuntime, withFreeName } from './start/start-runtime.ts';
 
 /** How long leave() and setMeta() wait until their update is sent, ms. */
 const BROADCAST_TIMEOUT_MS = 5000;
-/** The lanes of the messages that arrive on links. They follow those of the engine's events. */
-const LINK_LANE = LANE.program + 1;
-const PUBLISH_LANE = LINK_LANE + 1;
-
-type Queued = GossipEvent | TopicBatch | Published | Missed;
 
 /**
  * A node's membership in a gossip cluster.
@@ -125,157 +97,43 @@ type Queued = GossipEvent | TopicBatch | Published | Missed;
  * others, and `members()` reads the member table from shared memory without asking that thread.
  */
 export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDisposable {
-  readonly #settings: ClusterSettings;
-  readonly #logger: Logger;
-  readonly #clock: Clock;
-  readonly #dispatch: Dispatch;
-  #bridge: Bridge | undefined;
-  #stopping: Promise<void> | undefined;
-  #leaving: Promise<void> | undefined;
-  readonly #beforeLeave = new Set<() => void>();
-  #shutdown: Promise<void> | undefined;
-  /** The statistics, requested just before the node stops, so that stats() keeps working afterwards. */
-  #lastStats: Promise<ClusterStats> | undefined;
-  #forgetSignal: () => void = () => {};
+  readonly #parts: ClusterParts;
   #snapshot: MemberSnapshot;
-  /** Creates the port of the maps. It is set before a program gets the cluster. */
-  #openMaps!: () => MapPort;
-  /** So are these. */
-  #largeParts!: Attachment['largeParts'];
-  #mapPort: MapPort | undefined;
-  /** Cancels the lookups of seeds. */
-  readonly #lookups = new AbortController();
-  readonly #warnings = new WarningLog();
-  readonly #warn: Warn = (code, fields, message) => {
-    this.#warnings.add(code, message, this.#clock.now());
-    warn(this.#logger, code, { cluster: this.name, ...fields }, message);
-  };
-  #maps: ClusterMaps | undefined;
-  /** The unreachable zones, for maps that are opened later. */
-  readonly #lostZones = new Set<string>();
-  readonly #leafRequests = new LeafRequestHandler(this, () => this.#pubSub.feeds);
-  #registry: Registry | undefined;
-  readonly #calls: MemberCalls;
-  readonly #requests: Requests;
-  readonly #running = new RunningCalls();
-  readonly #leavers: Leavers;
-  readonly #warnOfFailure = failureWarner((message) => this.#warn('HEARSAY_SHUTDOWN', {}, message));
-  readonly #sendQueue: SendQueue;
-  #openPubSub: PubSub | undefined;
-  readonly #layers = layerCallerOf((name, ...args) => this.#call(name, ...args));
-  readonly #shards: ClusterShards;
-  /** Holds events back until start() has returned, so that listeners get those of the first join. */
-  readonly #slices: EventBatcher<Queued>;
-  readonly #sent: LinkLane<Queued>;
-  readonly #published: LinkLane<Queued>;
+  readonly #beforeLeave = new Set<() => void>();
+  #leaving: Promise<void> | undefined;
+  #shutdown: Promise<void> | undefined;
 
   private constructor(settings: ClusterSettings, logger: Logger, clock: Clock) {
     super();
     assertStarted('Cluster', clock);
-    this.#settings = settings;
     this.#snapshot = new MemberSnapshot(settings.name);
-    this.#logger = logger;
-    this.#clock = clock;
-    this.#calls = new MemberCalls({
-      clock,
-      bridge: () => this.#require(),
-      member: (name) => this.member(name),
-      handler: (service) => {
-        if (service === SERVICE.mapPushes) return this.#mapPort?.pushLinks?.handler;
-        return service === SERVICE.requests ? this.#requests.handler : this.#shards.handler(service);
-      },
-      events: (events, taken) => this.#sent.queue(events, taken),
-      acceptTopics: (id, member) => this.#pubSub.subscriber.accept(id, member),
-      warn: (fields, message) => this.#warn('HEARSAY_LINK_FAULT', fields, message),
-    });
-    this.#shards = new ClusterShards(this, this.#calls, clock, this.#warn, () => this.#largeParts.Groups);
-    this.#requests = new Requests(this.#layers, this.#calls, clock, this.#running);
-    this.#leavers = new Leavers({
-      clock,
-      self: () => this.name,
-      member: (name) => this.member(name),
-      notifyAll: () => this.#pubSub.notify(this.#pubSub.members(), Uint8Array.of(NOTICE.leaving)),
-      afterPublished: (run) => this.#slices.defer([], run, PUBLISH_LANE),
-    });
-    this.#requests.onRouting = (from, notice) => {
-      if (notice[0] === NOTICE.leaving) this.#leavers.onNotice(from);
-      return this.#pubSub.onNotice(from, notice);
-    };
-    const call: Bridge['call'] = (name, ...args) => this.#call(name, ...args);
-    const mayBatch = settings.tuning.extensions !== false;
-    this.#sendQueue = new SendQueue({ call, barrier: (run) => this.#require().barrier(run) }, clock, mayBatch);
-    const operator = {
-      stats: () => this.stats(),
-      mapNames: () => this.mapNames(),
-      instances: () => this.#registry?.own ?? [],
-    };
-    this.admin = new ClusterAdmin(call, () => clock, this.#requests, operator, this.#shards);
-    this.keys = new ClusterKeys(call, this.#requests);
-    this.#dispatch = new Dispatch(this, logger, () => clock.now(), {
-      subscriptions: () => this.#pubSub.subscriptions,
-      warn: this.#warn,
-      member: (member) => {
-        this.#maps?.onMemberChange(member);
-        this.#calls.onMemberChange(member);
-        if (member.status > STATUS.suspect) this.#leavers.onGone(member.name);
-        // The first publish() may come while this member is away.
-        (member.status === STATUS.dead && !this.#stopping ? this.#pubSub : this.#openPubSub)?.onMemberChange(member);
-        this.#shards.onMemberChange(member);
-        this.#registry?.onMemberChange(member);
-      },
-      gone: (member) => {
-        this.#sent.onGone(member);
-        this.#published.onGone(member);
-      },
-      revised: (member) => this.#maps?.onMemberChange(member),
-      zone: (zone, isLost) => {
-        this.#lostZones[isLost ? 'add' : 'delete'](zone);
-        this.#maps?.onZoneChange(zone, isLost);
-        this.#shards.onZoneChange(zone, isLost);
-        this.#registry?.onZoneChange(zone, isLost);
-      },
-      maps: (...event) => this.#mapPort?.receive(...event),
-      leaves: (id, body) => void this.#leafRequests.answer(id, body),
-      request: (...request) => void this.#requests.receive(...request),
-    });
-    this.#slices = new EventBatcher(
-      (event, lane) => {
-        const { held } = this.#dispatch;
-        if (!held.isEmpty && lane >= LANE.program) held.beforeMessage(senderOf(event), lane);
-        if (lane === LANE.program || lane === LINK_LANE) this.#leavers.applyNotices();
-        if (event.type === 'published') this.#pubSub.deliverNext(event);
-        else if (event.type === 'missed') this.#pubSub.deliverGap(event);
-        else this.#dispatch.deliver(event);
-      },
-      true,
-      clock,
-      { lane: LANE.control, caughtUp: () => this.#mapPort?.driver.noteCaughtUp() },
-    );
-    this.#sent = new LinkLane<Queued>(LINK_LANE, this.#slices, this.#dispatch.held);
-    this.#published = new LinkLane<Queued>(PUBLISH_LANE, this.#slices, this.#dispatch.held);
+    this.#parts = new ClusterParts(this, settings, logger, clock);
+    this.admin = this.#parts.admin;
+    this.keys = this.#parts.keys;
   }
 
   /** @internal Creates a Cluster around an engine that the simulator (hearsay/sim) drives. */
   static [ATTACH]({ settings, clock, openBridge, openMaps, largeParts, logger = silentLogger }: Attachment): Cluster {
     const cluster = new Cluster(settings, logger, clock);
-    cluster.#openMaps = openMaps;
-    cluster.#largeParts = largeParts;
-    cluster.#bridge = openBridge(cluster.#sink());
-    cluster.#release();
+    const parts = cluster.#parts;
+    parts.openMaps = openMaps;
+    parts.largeParts = largeParts;
+    parts.bridge = openBridge(parts.sink());
+    parts.release();
     return cluster;
   }
 
   /** @internal Called by the simulator when it crashes this node's process. Aborts the signals of all shards. */
   [CRASH](): void {
-    this.#shards.abortAll();
-    this.#sendQueue.abandon();
-    this.#pubSub.stop();
+    this.#parts.shards.abortAll();
+    this.#parts.sendQueue.abandon();
+    this.#parts.pubSub.stop();
   }
 
   /** @internal Called by the simulator when another node gets its Cluster, and so may subscribe. */
   [MEET](name: string): void {
-    const member = this.#openPubSub && this.#require().member(name);
-    if (member && member.status <= STATUS.suspect) this.#pubSub.onMemberChange(member);
+    const member = this.#parts.openPubSub && this.#parts.requireBridge().member(name);
+    if (member && member.status <= STATUS.suspect) this.#parts.pubSub.onMemberChange(member);
   }
 
   /** Starts a leaf: a node without a list of members (docs/leaves.md). */
@@ -301,32 +159,33 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
     const { settings, signal, logger } = resolved;
     if (signal?.aborted) throw aborted(signal);
     const cluster = new Cluster(settings, readableLogger(logger), systemClock(settings.unref));
+    const parts = cluster.#parts;
     const loading = import('./api/large-parts.ts');
     loading.catch(() => undefined);
-    cluster.#bridge = await startRuntime(resolved, cluster.#sink(), cluster.#lookups, signal);
+    parts.bridge = await startRuntime(resolved, parts.sink(), parts.lookups, signal);
     const { MapPort, ...largeParts } = await loading.catch((error: unknown) =>
       cluster.stop().then(() => Promise.reject(error)),
     );
-    cluster.#largeParts = largeParts;
-    cluster.#openMaps = () =>
-      new MapPort(cluster.#require(), Math.floor(Math.random() * 2 ** 32), cluster.#clock, cluster.#warn);
+    parts.largeParts = largeParts;
+    parts.openMaps = () =>
+      new MapPort(parts.requireBridge(), Math.floor(Math.random() * 2 ** 32), parts.clock, parts.warn);
     cluster.#snapshot = new MemberSnapshot(cluster.name);
     if (signal?.aborted) {
       await cluster.stop();
       throw aborted(signal);
     }
-    if (signal) cluster.#forgetSignal = whenAborted(signal, () => void cluster.stop());
-    if (cluster.#logger !== silentLogger)
-      logStart(cluster.#logger, cluster.#settings, cluster.#require().hello, cluster.self.address);
-    noteStart(cluster, settings, cluster.#warn);
-    warnOfMissingAddon(cluster.backend, cluster.#warn);
-    cluster.#clock.soon(() => cluster.#release());
+    if (signal) parts.forgetSignal = whenAborted(signal, () => void cluster.stop());
+    if (parts.logger !== silentLogger)
+      logStart(parts.logger, parts.settings, parts.requireBridge().hello, cluster.self.address);
+    noteStart(cluster, settings, parts.warn);
+    warnOfMissingAddon(cluster.backend, parts.warn);
+    parts.clock.soon(() => parts.release());
     return cluster;
   }
 
   /** The name of this node. */
   get name(): string {
-    return this.#bridge?.hello.name ?? this.#settings.name;
+    return this.#parts.bridge?.hello.name ?? this.#parts.settings.name;
   }
 
   /** This node as the others see it. */
@@ -338,17 +197,17 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
 
   /** Whether the native addon or the JS fallback runs, and why. */
   get backend(): RuntimeHello['backend'] {
-    return this.#require().hello.backend;
+    return this.#parts.requireBridge().hello.backend;
   }
 
   /** True once the cluster was stopped or has left, or its thread has failed. */
   get isStopped(): boolean {
-    return this.#stopping !== undefined;
+    return this.#parts.stopping !== undefined;
   }
 
   /** False from the moment that shutdown(), leave() or stop() begins. Answer a load balancer's readiness probe with it. */
   get isReady(): boolean {
-    return !(this.#shutdown ?? this.#leaving ?? this.#stopping);
+    return !(this.#shutdown ?? this.#leaving ?? this.#parts.stopping);
   }
 
   /**
@@ -356,7 +215,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
    * HEARSAY_UNREACHABLE). Use it in a readiness check.
    */
   get isReachable(): boolean {
-    return this.#dispatch.isReachable;
+    return this.#parts.dispatch.isReachable;
   }
 
   /**
@@ -364,7 +223,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
    * `{ all: true }` also the dead and left ones that it remembers. Cheap: it reads shared memory.
    */
   members(options: { readonly all?: boolean | undefined } = {}): readonly Member[] {
-    return this.#snapshot.of(this.#require().members(), options);
+    return this.#snapshot.of(this.#parts.requireBridge().members(), options);
   }
 
   /**
@@ -372,12 +231,12 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
    * because the members are then not in shared memory.
    */
   get memberHandle(): MemberHandle {
-    return handleOf(this.name, this.#require().arenas);
+    return handleOf(this.name, this.#parts.requireBridge().arenas);
   }
 
   /** One member by name, whatever its status; undefined when this node does not know it. */
   member(name: string): Member | undefined {
-    const info = typeof name === 'string' ? this.#require().member(name) : undefined;
+    const info = typeof name === 'string' ? this.#parts.requireBridge().member(name) : undefined;
     return info && toMember(info, this.name);
   }
 
@@ -386,8 +245,8 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
    * ERR_JOIN_FAILED when none did, and with ERR_ARGUMENT_INVALID unless `seeds` is a non-empty list of addresses.
    */
   async join(seeds: readonly string[]): Promise<number> {
-    const answered = await this.#call('join', seedsArgument(seeds));
-    this.#maps?.onJoined();
+    const answered = await this.#parts.call('join', seedsArgument(seeds));
+    this.#parts.maps?.onJoined();
     return answered;
   }
 
@@ -413,13 +272,8 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
     const { reliable, topic } = optionsArgument(options, { reliable: BOOLEAN, topic: AS_IS });
     const target = targetArgument('to', to);
     const isReliable = booleanArgument('reliable', reliable, false);
-    await this.#send(target, framedArgument('data', data, topic), isReliable, topic !== undefined);
-    if (typeof topic === 'string') this.#pubSub.counters.sent(topic);
-  }
-
-  #send(target: string, bytes: Uint8Array, isReliable: boolean, hasTopic: boolean): Promise<unknown> {
-    const toEngine = (message: Uint8Array) => this.#sendQueue.send(target, message, isReliable, hasTopic);
-    return isReliable ? this.#calls.send(target, bytes, hasTopic, toEngine) : toEngine(bytes);
+    await this.#parts.send(target, framedArgument('data', data, topic), isReliable, topic !== undefined);
+    if (typeof topic === 'string') this.#parts.pubSub.counters.sent(topic);
   }
 
   /**
@@ -427,12 +281,12 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
    * cause no 'message' events. Returns a function that ends the subscription.
    */
   subscribe(topic: string, listener: TopicListener, options?: SubscriptionOptions): () => void {
-    return this.#pubSub.subscriptions.add(topic, listener, options);
+    return this.#parts.pubSub.subscriptions.add(topic, listener, options);
   }
 
   /** Like subscribe(), with `data` parsed as JSON. A message that is not JSON is skipped, counted and warned of. */
   subscribeJson<T = unknown>(topic: string, listener: JsonListener<T>, options?: SubscriptionOptions): () => void {
-    return this.#pubSub.subscriptions.add(topic, listener, options, 'json');
+    return this.#parts.pubSub.subscriptions.add(topic, listener, options, 'json');
   }
 
   /**
@@ -440,8 +294,8 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
    * published for them arrives, or causes a gap. It waits at most two seconds for a member.
    */
   async subscribed(): Promise<void> {
-    if (this.#stopping) throw stopped();
-    await this.#pubSub.subscriber.subscribed();
+    if (this.#parts.stopping) throw stopped();
+    await this.#parts.pubSub.subscriber.subscribed();
   }
 
   /**
@@ -451,8 +305,8 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
   publish(topic: string, data: Uint8Array | string, options?: PublishOptions): Promise<void> {
     // An async function would create a promise for each message.
     try {
-      if (this.#stopping && !this.#openPubSub?.closed) throw stopped();
-      const sent = this.#pubSub.publish(topic, data, options);
+      if (this.#parts.stopping && !this.#parts.openPubSub?.closed) throw stopped();
+      const sent = this.#parts.pubSub.publish(topic, data, options);
       // Asking first spares each message the allocation of a closure's context.
       return this.isReady ? sent : this.#unlessLate('publish()', sent);
     } catch (error) {
@@ -476,25 +330,8 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
    */
   async flush(options: FlushOptions = {}): Promise<void> {
     const signal = flushSignal(options);
-    if (this.#stopping) throw stopped();
-    await this.#pubSub.flush(signal);
-  }
-
-  get #pubSub(): PubSub {
-    this.#openPubSub ??= new PubSub({
-      bridge: this.#require(),
-      clock: this.#clock,
-      calls: this.#calls,
-      hasExtensions: this.#settings.tuning.extensions !== false,
-      queueBytes: this.#settings.publishQueueBytes,
-      warn: this.#warn,
-      running: this.#running,
-      queue: (events, taken, later) => this.#published.queue(events, taken, later),
-      holdEvents: (member) => this.#published.hold(member),
-      delivered: () => this.#slices.caughtUp(),
-      sendReliable: (member, frame) => this.#send(member, frame, true, true),
-    });
-    return this.#openPubSub;
+    if (this.#parts.stopping) throw stopped();
+    await this.#parts.pubSub.flush(signal);
   }
 
   /**
@@ -511,7 +348,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
   /** Asks all members at once. The answers are aggregated on the way back (scatter-gather). */
   ask<C extends Combine>(request: Uint8Array | string, options: CombineOptions<C>): Promise<Combined[C]>;
   async ask(...args: readonly unknown[]): Promise<Answers | Combined[Combine]> {
-    return this.#requests.askAny(args);
+    return this.#parts.requests.askAny(args);
   }
 
   /**
@@ -519,7 +356,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
    * it. Each `topic` has its own handler. If the handler throws, the asker gets the error. At most 1,024 requests wait.
    */
   answer(handler: QuestionHandler | undefined, options: TopicOptions = {}): void {
-    this.#requests.setHandler(handler, options);
+    this.#parts.requests.setHandler(handler, options);
   }
 
   /**
@@ -530,9 +367,9 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
     // An async function would create two more promises for each message.
     try {
       const [mode, topic] = broadcastOptions(options);
-      if (this.#stopping) throw stopped();
-      const delivery = this.#sendQueue.broadcast(topicHeadArgument(topic), dataArgument('data', data), mode);
-      if (typeof topic === 'string') this.#pubSub.counters.sent(topic);
+      if (this.#parts.stopping) throw stopped();
+      const delivery = this.#parts.sendQueue.broadcast(topicHeadArgument(topic), dataArgument('data', data), mode);
+      if (typeof topic === 'string') this.#parts.pubSub.counters.sent(topic);
       return this.#unlessLate('broadcast()', delivery);
     } catch (error) {
       return this.#unlessLate('broadcast()', Promise.reject(error));
@@ -556,7 +393,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
   }
 
   async #setMeta(meta: () => Uint8Array): Promise<boolean> {
-    return this.#call('setMeta', meta(), BROADCAST_TIMEOUT_MS);
+    return this.#parts.call('setMeta', meta(), BROADCAST_TIMEOUT_MS);
   }
 
   /**
@@ -564,7 +401,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
    * "ip:port". Rejects with ERR_TIMEOUT or ERR_MEMBER_UNKNOWN.
    */
   async ping(member: Member | string): Promise<number> {
-    return this.#call('ping', nameArgument(this, 'member', member));
+    return this.#parts.call('ping', nameArgument(this, 'member', member));
   }
 
   /**
@@ -590,7 +427,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
    */
   async estimate(options: { readonly cycles?: number | undefined } = {}): Promise<number> {
     const { cycles } = readOptions('estimate()', options, { cycles: NUMBER });
-    return await callLayer(this.#layers, 'averaging', 'estimate', { cycles });
+    return await callLayer(this.#parts.layers, 'averaging', 'estimate', { cycles });
   }
 
   /**
@@ -598,7 +435,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
    * data. Rejects with ERR_LAYER_UNKNOWN, or with ERR_LAYER_FAILED when the answer is an Error.
    */
   async callLayer(layer: string, command: string, args?: unknown): Promise<unknown> {
-    return this.#call('layer', layer, command, args);
+    return this.#parts.call('layer', layer, command, args);
   }
 
   /**
@@ -607,36 +444,17 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
    * and ERR_MAP_UNAVAILABLE when this node has `extensions` off.
    */
   map(name: string, options?: MapOptions): ClusterMap {
-    return this.#allMaps().open(name, options);
+    return this.#parts.allMaps().open(name, options);
   }
 
   /** @internal Runs the request of a leaf or an operator at a member that holds the map. */
   async requestMap(request: MapRequest, value: Uint8Array = new Uint8Array(0)): Promise<Uint8Array> {
-    return this.#clock.during(this.#allMaps().request(request, value));
+    return this.#parts.clock.during(this.#parts.allMaps().request(request, value));
   }
 
   /** @internal The replicas that an agent keeps of the maps of programs. */
   standbyMaps(): ClusterMaps['standbys'] {
-    return this.#allMaps().standbys;
-  }
-
-  #allMaps(): ClusterMaps {
-    this.#require();
-    if (this.#stopping) throw stopped();
-    checkMaps(this.#settings);
-    this.#mapPort ??= this.#openMaps().useLinks({
-      clock: this.#clock,
-      links: this.#calls,
-      deliver: (from, payload, taken) =>
-        this.#slices.defer(
-          [{ type: 'mapMessage', layer: 'maps', from, payload }],
-          taken,
-          LANE.control,
-          this.#calls.afterTask,
-        ),
-    });
-    this.#maps ??= new ClusterMaps(this.#mapPort.driver, this.#clock, this.#warn, this.#lostZones);
-    return this.#maps;
+    return this.#parts.allMaps().standbys;
   }
 
   /**
@@ -644,16 +462,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
    * services: `registry<{ web: { build: string } }>()`. Throws ERR_MAP_UNAVAILABLE when `extensions` is off.
    */
   registry<S extends ServicesOf<S> = Services>(options?: RegistryOptions): Registry<S> {
-    this.#registry ??= this.#largeParts.openRegistry(
-      this,
-      this.#require(),
-      this.#clock,
-      this.#settings,
-      this.#warn,
-      this.#requests,
-      options,
-    );
-    return this.#registry as unknown as Registry<S>;
+    return this.#parts.openRegistry(options) as unknown as Registry<S>;
   }
 
   /**
@@ -661,17 +470,17 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
    * A member that passes `gain` is a host. Without it, it only calls. Throws ERR_ARGUMENT_INVALID.
    */
   shards<S>(name: string, options: ShardsOptions<S> = {}): Shards {
-    return this.#shards.shards(name, options);
+    return this.#parts.shards.shards(name, options);
   }
 
   /** One shard that lives on the oldest host: a job or an object that exists once in the cluster. */
   singleton<S>(name: string, options: FencedOptions<S> = {}): Singleton {
-    return this.#shards.singleton(name, options);
+    return this.#parts.shards.singleton(name, options);
   }
 
   /** Wraps each call of shards and actors that this member makes or answers. Returns a function to remove it. */
   interceptCalls(interceptor: CallInterceptor): () => void {
-    return this.#shards.intercept(interceptor);
+    return this.#parts.shards.intercept(interceptor);
   }
 
   /**
@@ -679,7 +488,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
    * hint, not a lock: while members come and go, two may believe that they own a key (docs/services.md).
    */
   owners(key: string, options: OwnersOptions = {}): readonly Member[] {
-    return chooseOwners(this, this.#leavers, key, options);
+    return chooseOwners(this, this.#parts.leavers, key, options);
   }
 
   /**
@@ -693,17 +502,17 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
 
   /** The zones of the cluster: their members, and whether they can be reached (docs/datacenters.md). */
   zones(): Promise<ZoneInfo[]> {
-    return zonesOf(this.members({ all: true }), () => callLayer(this.#layers, 'zones', 'lines'));
+    return zonesOf(this.members({ all: true }), () => callLayer(this.#parts.layers, 'zones', 'lines'));
   }
 
   /** Names of the replicated maps that are open on this node. */
   mapNames(): string[] {
-    return this.#maps?.names ?? [];
+    return this.#parts.maps?.names ?? [];
   }
 
   /** Counters, health and queue lengths; see ClusterStats. After the node has stopped, returns the final values. */
   stats(): Promise<ClusterStats> {
-    return this.#lastStats ?? this.#withOwnStats(this.#call('stats'));
+    return this.#parts.lastStats ?? this.#parts.withOwnStats(this.#parts.call('stats'));
   }
 
   /** Diagnostics for operators: whether members agree and answer, why one was declared dead, how updates spread. */
@@ -720,7 +529,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
   events(
     options: { readonly signal?: AbortSignal | undefined; readonly capacity?: number | undefined } = {},
   ): EventBuffer<ClusterEvent> {
-    return this.#dispatch.streams.open(options, this.isStopped, this.#clock, this.#warn);
+    return this.#parts.dispatch.streams.open(options, this.isStopped, this.#parts.clock, this.#parts.warn);
   }
 
   /**
@@ -729,8 +538,8 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
    */
   async leave(options: LeaveOptions = {}): Promise<void> {
     const { timeoutMs, lingerMs, rejectOnLoss } = leaveArguments(options);
-    await this.#running.awaitEnd(this.#leave(timeoutMs, lingerMs, timeoutMs / 2 || Number.POSITIVE_INFINITY));
-    if (rejectOnLoss) this.#shards.assertNoLoss();
+    await this.#parts.running.awaitEnd(this.#leave(timeoutMs, lingerMs, timeoutMs / 2 || Number.POSITIVE_INFINITY));
+    if (rejectOnLoss) this.#parts.shards.assertNoLoss();
   }
 
   /**
@@ -742,7 +551,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
   }
 
   #leave(timeoutMs: number, lingerMs: number, workMs: number): Promise<void> {
-    if (this.#stopping) return this.#stopping;
+    if (this.#parts.stopping) return this.#parts.stopping;
     for (const send of this.#beforeLeave) send();
     this.#beginEnd();
     this.#leaving ??= leave(this.#ending, timeoutMs, lingerMs, workMs);
@@ -756,7 +565,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
   async shutdown(options: ShutdownOptions = {}): Promise<void> {
     this.#shutdown ??= shutDown(this.#ending, shutdownArguments(options));
     this.#beginEnd();
-    await this.#running.awaitEnd(this.#shutdown);
+    await this.#parts.running.awaitEnd(this.#shutdown);
   }
 
   /**
@@ -772,8 +581,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
 
   /** Stops at once without announcing a leave, so the other members must detect the failure. Safe to call twice. */
   stop(): Promise<void> {
-    this.#stopping ??= this.#stop();
-    return this.#stopping;
+    return this.#parts.stop();
   }
 
   /** Calls leave(), at the end of a block with `await using`. */
@@ -784,7 +592,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
   /** @internal What console.log() shows. */
   [inspect.custom](depth: number, options: InspectOptions): string {
     if (depth < 0) return `[Cluster ${this.name}]`;
-    if (!this.#bridge) return `Cluster ${inspect({ name: this.name }, options)}`;
+    if (!this.#parts.bridge) return `Cluster ${inspect({ name: this.name }, options)}`;
     const members = { alive: 0, suspect: 0, dead: 0, left: 0 };
     for (const { status } of this.members({ all: true })) members[status]++;
     const state = this.isStopped ? 'stopped' : 'running';
@@ -792,106 +600,33 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
   }
 
   #beginEnd(): void {
-    this.#pubSub.subscriptions.calls.beginEnd(this.#warnOfFailure);
+    this.#parts.pubSub.subscriptions.calls.beginEnd(this.#parts.warnOfFailure);
   }
 
   /** Once the end of this node has begun, a call that fails unawaited is a warning. */
   #unlessLate<T>(name: string, call: Promise<T>): Promise<T> {
-    return this.isReady ? call : lateCall(call, (error) => this.#warnOfFailure(name, error));
+    return this.isReady ? call : lateCall(call, (error) => this.#parts.warnOfFailure(name, error));
   }
 
   get #ending(): EndingNode {
+    const parts = this.#parts;
     return {
-      ...this.#layers,
-      clock: this.#clock,
-      shards: this.#shards,
-      pubSub: this.#pubSub,
-      leavers: this.#leavers,
-      running: this.#running,
-      requests: this.#requests,
-      calls: this.#calls,
-      sendQueue: this.#sendQueue,
-      instances: () => this.#registry?.own ?? [],
-      maps: () => this.#maps,
+      ...parts.layers,
+      clock: parts.clock,
+      shards: parts.shards,
+      pubSub: parts.pubSub,
+      leavers: parts.leavers,
+      running: parts.running,
+      requests: parts.requests,
+      calls: parts.calls,
+      sendQueue: parts.sendQueue,
+      instances: () => parts.registry?.own ?? [],
+      maps: () => parts.maps,
       isStopped: () => this.isStopped,
-      announceLeave: (timeoutMs) => this.#call('leave', timeoutMs),
+      announceLeave: (timeoutMs) => parts.call('leave', timeoutMs),
       leave: (workMs) => this.#leave(LEAVE_MS, 0, workMs),
       stop: () => this.stop(),
-      warn: this.#warn,
-    };
-  }
-
-  async #stop(): Promise<void> {
-    const bridge = this.#bridge;
-    if (!bridge) return;
-    this.#forgetSignal();
-    this.#shards.stop();
-    this.#openPubSub?.subscriptions.calls.beginEnd(this.#warnOfFailure);
-    this.#openPubSub?.stop();
-    this.#sendQueue.flush();
-    this.#calls.stop();
-    this.#mapPort?.pushLinks?.stop();
-    this.#maps?.stop();
-    this.#registry?.end();
-    this.#lastStats = this.#withOwnStats(bridge.call('stats'));
-    this.#lastStats.catch(() => undefined);
-    await bridge.call('stop').catch(() => undefined);
-    this.#lookups.abort();
-    await bridge.close();
-    await this.#slices.finish();
-    this.#dispatch.held.flush();
-    this.#dispatch.streams.close();
-    this.#logger.info({ cluster: this.name }, 'cluster stopped');
-  }
-
-  /** Starts delivering the calls and events that were held back during startup. */
-  #release(): void {
-    this.#calls.release();
-    this.#slices.release();
-  }
-
-  #withOwnStats(ofRuntime: Promise<ClusterStats>): Promise<ClusterStats> {
-    const own = { links: this.#calls.stats, shards: this.#shards.stats, fetchLatency: this.#registry?.fetchLatency };
-    const [topics, warnings] = [this.#openPubSub?.subscriptions.stats, this.#warnings.stats(this.#clock.now())];
-    const notJson = this.#openPubSub?.subscriptions.notJson;
-    return withOwnStats(ofRuntime, { ...own, topics, notJson, warnings, maps: this.#maps?.usage });
-  }
-
-  async #call<K extends RuntimeCommandName>(
-    name: K,
-    ...args: RuntimeCommands[K]['args']
-  ): Promise<RuntimeCommands[K]['answer']> {
-    if (this.#stopping) throw stopped();
-    try {
-      return await this.#require().call(name, ...args);
-    } catch (error) {
-      throw calledFromHere(error);
-    }
-  }
-
-  #require(): Bridge {
-    if (!this.#bridge) throw stopped();
-    return this.#bridge;
-  }
-
-  #sink(): RuntimeSink {
-    return {
-      events: (events, taken) => {
-        const lane = laneOf(events);
-        this.#slices.push(lane === LANE.state ? events : perMessage(events), taken, lane);
-      },
-      peerLinks: (events) => this.#calls.receive(events),
-      log: (level, fields, message, code) => {
-        if (code) this.#warn(code, fields, message);
-        else this.#logger[level]({ cluster: this.name, ...fields }, message);
-      },
-      error: (error) => {
-        // Stop before emitting the error, so that listeners see a stopped cluster and the event iterators end.
-        void this.stop();
-        this.#logger.error({ cluster: this.name, err: error }, error.message);
-        this.emit('error', error);
-      },
-      arenas: (arenas) => this.emit('handle', { name: this.name, arenas }),
+      warn: parts.warn,
     };
   }
 }

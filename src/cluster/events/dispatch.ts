@@ -36,7 +36,7 @@ export interface Receivers {
   request(layer: RequestLayer, from: string, request: RequestEvent, body: Uint8Array): void;
 }
 
-type Emitter = EventEmitter<ClusterEventMap> & { readonly name: string };
+export type Emitter = EventEmitter<ClusterEventMap> & { readonly name: string };
 
 /** Turns the events of the engine into those of a Cluster: for its listeners, its iterators and its log. */
 export class Dispatch {

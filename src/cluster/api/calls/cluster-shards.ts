@@ -53,7 +53,7 @@ const SINGLETON_FORMS = {
 const QUORUM_MAX = 10_000;
 
 /** The parts of a Cluster that shards use. */
-interface ShardsCluster {
+export interface ShardsCluster {
   readonly name: string;
   readonly isStopped: boolean;
   member(name: string): Member | undefined;

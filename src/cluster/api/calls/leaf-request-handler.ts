@@ -13,7 +13,7 @@ import type { LeafFeeds } from '../topics/leaf-feeds.ts';
 import { LeafServices } from './leaf-services.ts';
 import type { Answers } from './requests.ts';
 
-interface RequestTarget extends ClusterNode {
+export interface RequestTarget extends ClusterNode {
   registry(): Registry;
   map(name: string): ClusterMap;
   requestMap(request: MapRequest, value: Uint8Array): Promise<Uint8Array>;
