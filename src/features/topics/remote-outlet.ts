@@ -8,7 +8,8 @@ import { ANY, type EventOf, type StageOf, StateMachine } from '../../core/util/s
 import type { GapNotices } from './notices.ts';
 import { OUTAGE_MS } from './outages.ts';
 import { Outlet, type OutletHost, type Queued } from './outlet.ts';
-import { type LastBatches, lossesSince } from './recent-topics.ts';
+import { NONE, OutletBatches } from './outlet-batches.ts';
+import { lossesSince } from './recent-topics.ts';
 import { TOPICS_MAX, type TopicIndex } from './topic-index.ts';
 import { TopicLink, type TopicLinkOwner } from './topic-link.ts';
 import { encodeLosses, type Loss, messagesOf, parseChanges, SIGNAL, startOfTopic, topicOf, wholeAge } from './wire.ts';
@@ -16,7 +17,6 @@ import { encodeLosses, type Loss, messagesOf, parseChanges, SIGNAL, startOfTopic
 /** A link that has not opened after this many ms is dialled again, which is faster than waiting for TCP's backoff. */
 const DIAL_MS = 3000;
 const REDIAL = { firstMs: 50, maxMs: 5000 };
-const NONE = Number.POSITIVE_INFINITY;
 
 /**
  * The modes of an outlet:
@@ -71,14 +71,7 @@ export class RemoteOutlet extends Outlet implements TopicLinkOwner {
   #prefixes = new Set<string>();
   /** What the member subscribed to when its link broke, until the next link tells us more. */
   #former: { readonly topics: ReadonlySet<string>; readonly prefixes: ReadonlySet<string> } | undefined;
-  /** The gap that no link has carried yet: the member may have missed these topics, from the batch `serial` on. */
-  #gap: { readonly serial: number; readonly batches: LastBatches; isNoticed: boolean } | undefined;
-  /** The batches that were written and are not confirmed. `next` is the first after the request for a receipt. */
-  #written: { first: number; last: number; next?: number } | undefined;
-  /** The last queued batch that the member is known to subscribe to. */
-  #routedSerial = 0;
-  /** The last batch before the member's latest record, if it was routed then. */
-  #heardSerial = NONE;
+  readonly #batches: OutletBatches;
   #hasOverflowed = false;
   /** True when the member has subscribed since this link was dialled, so that SIGNAL.none is outdated. */
   #hasSubscribed = false;
@@ -92,6 +85,7 @@ export class RemoteOutlet extends Outlet implements TopicLinkOwner {
   constructor(host: RemoteHost, member: string) {
     super(host, member);
     this.#host = host;
+    this.#batches = new OutletBatches(host);
   }
 
   get takesEverything(): boolean {
@@ -104,12 +98,12 @@ export class RemoteOutlet extends Outlet implements TopicLinkOwner {
   }
 
   override get firstUnconfirmed(): number {
-    return this.#written?.first ?? super.firstUnconfirmed;
+    return this.#batches.written?.first ?? super.firstUnconfirmed;
   }
 
   /** The first batch for which the member has neither its messages nor a gap; Infinity when there is none. */
   get firstOwed(): number {
-    return Math.min(this.firstUnconfirmed, this.#gap?.serial ?? NONE);
+    return Math.min(this.firstUnconfirmed, this.#batches.gap?.serial ?? NONE);
   }
 
   /** True when a publisher that leaves need not wait for this member. */
@@ -139,8 +133,7 @@ export class RemoteOutlet extends Outlet implements TopicLinkOwner {
 
   /** Notes that the member may have missed the batches from `serial` up to now. */
   lose(serial = 0): void {
-    const batches = this.#host.recent.snapshot;
-    this.#gap = { serial: Math.min(serial, this.#gap?.serial ?? NONE), batches, isNoticed: false };
+    this.#batches.widenGap(serial, this.#host.recent.snapshot);
   }
 
   /** The member is back from an outage. A dial that began in the outage would only run into its deadline. */
@@ -161,32 +154,31 @@ export class RemoteOutlet extends Outlet implements TopicLinkOwner {
   /** Drops the link and all that waits. With `wantsNothing`, only what the member had subscribed to counts as lost. */
   close(wantsNothing: boolean, event: 'close' | 'no subscriptions' = 'close'): void {
     this.#giveUpWritten();
-    if (wantsNothing && this.firstUnconfirmed > this.#routedSerial) this.takeAll();
+    if (wantsNothing && this.firstUnconfirmed > this.#batches.lastRouted) this.takeAll();
     else this.drop();
-    this.#gap = undefined;
+    this.#batches.clearGap();
     this.#closeLink(event);
   }
 
   override add(chunk: Uint8Array, serial: number): void {
-    if (this.mode === 'routed') this.#routedSerial = serial;
+    if (this.mode === 'routed') this.#batches.noteRouted(serial);
     super.add(chunk, serial);
   }
 
   override proceed(): void {
     if (this.#isAway) this.isSlow = true;
     super.proceed();
-    if (this.#host.isLeaving && this.isEmpty && !this.#gap) this.#endLink();
+    if (this.#host.isLeaving && this.isEmpty && !this.#batches.gap) this.#endLink();
   }
 
   onProgress(): void {
-    this.#heardSerial = this.mode === 'routed' ? this.#host.serial : NONE;
+    this.#batches.noteHeard(this.mode === 'routed');
     if (this.#host.isLeaving) this.heardMs = this.#host.port.clock.now();
     this.proceed();
   }
 
   onReceipt(): void {
-    const { next, last = 0 } = this.#written ?? {};
-    if (next !== undefined) this.#written = next === NONE ? undefined : { first: next, last };
+    this.#batches.noteReceipt();
   }
 
   onFrame({ kind, service, id, body }: Frame): boolean {
@@ -194,7 +186,7 @@ export class RemoteOutlet extends Outlet implements TopicLinkOwner {
     if (kind === FRAME.message) return this.#onSignal(service, id, body);
     if (kind === FRAME.goodbye) this.link?.break('it is leaving');
     else if (kind === FRAME.refusal) {
-      this.#gap = undefined;
+      this.#batches.clearGap();
       this.#closeLink('refusal');
     } else return false;
     return true;
@@ -223,21 +215,18 @@ export class RemoteOutlet extends Outlet implements TopicLinkOwner {
 
   protected isReady(): boolean {
     const { link } = this;
-    const written = this.#written;
-    if (this.mode === 'legacy') return !written && !this.#isAway;
+    if (this.mode === 'legacy') return !this.#batches.written && !this.#isAway;
     if (this.mode !== 'routed' || link?.unsentBytes !== 0) return false;
-    if (written && written.next === undefined && written.first <= this.#host.wantedSerial) {
-      written.next = NONE;
+    if (this.#batches.needsReceipt(this.#host.wantedSerial)) {
+      this.#batches.noteReceiptAsked();
       link.askForReceipt();
     }
-    if (this.#gap) this.#sendGap(link);
+    if (this.#batches.gap) this.#sendGap(link);
     return link.isOpen && link.unsentBytes === 0;
   }
 
   protected write({ chunk, serial }: Queued): void {
-    this.#written ??= { first: serial, last: serial };
-    this.#written.last = serial;
-    if (this.#written.next === NONE) this.#written.next = serial;
+    this.#batches.noteWritten(serial);
     if (this.link) this.link.send(SIGNAL.messages, 0, chunk);
     else void this.#sendReliably(chunk, serial);
   }
@@ -248,7 +237,8 @@ export class RemoteOutlet extends Outlet implements TopicLinkOwner {
   }
 
   get #losses(): Loss[] {
-    return this.#gap ? lossesSince(this.#gap.batches, this.#gap.serial, this.#host.port.clock.now()) : [];
+    const { gap } = this.#batches;
+    return gap ? lossesSince(gap.batches, gap.serial, this.#host.port.clock.now()) : [];
   }
 
   #subscribesTo(topic: string): boolean {
@@ -258,7 +248,7 @@ export class RemoteOutlet extends Outlet implements TopicLinkOwner {
   #sendGap(link: TopicLink): void {
     const losses = this.#losses.filter(({ topic }) => topic === '' || this.#subscribesTo(topic));
     const body = concatBytes([Uint8Array.of(Number(this.#hasOverflowed)), encodeLosses(losses)]);
-    this.#gap = undefined;
+    this.#batches.clearGap();
     this.#hasOverflowed = false;
     if (losses.length > 0) link.send(SIGNAL.gap, wholeAge(Math.min(...losses.map(({ ageMs }) => ageMs))), body);
   }
@@ -269,20 +259,21 @@ export class RemoteOutlet extends Outlet implements TopicLinkOwner {
    * its last record, and have not routed to it.
    */
   #doubtRoutes(): void {
-    if (this.#heardSerial >= this.#host.serial) return;
-    const serial = this.#heardSerial + 1;
+    const serial = this.#batches.firstUnheard;
+    if (serial === NONE) return;
     const unrouted = [...this.#host.recent.snapshot].filter(
       ([topic, batch]) => batch.serial >= serial && !this.#subscribesTo(topic),
     );
     if (unrouted.length === 0) return;
-    if (this.#gap) this.lose(serial);
-    else this.#gap = { serial, batches: new Map(unrouted), isNoticed: false };
+    if (this.#batches.gap) this.lose(serial);
+    else this.#batches.widenGap(serial, new Map(unrouted));
   }
 
   #giveUpWritten(): void {
-    if (!this.#written) return;
-    const { first, last } = this.#written;
-    this.#written = undefined;
+    const { written } = this.#batches;
+    if (!written) return;
+    const { first, last } = written;
+    this.#batches.clearWritten();
     this.#host.onLoss(this, first, last);
     this.lose(first);
   }
@@ -290,7 +281,7 @@ export class RemoteOutlet extends Outlet implements TopicLinkOwner {
   /** Without TCP, only a packet can tell the member of its gap. */
   #giveUpQueued(why: string): void {
     if (!this.isEmpty) this.lose(this.drop());
-    const gap = this.#gap;
+    const { gap } = this.#batches;
     if (!gap || gap.isNoticed) return;
     this.#warnOfLoss(why);
     void this.#host.notices.send(this.member, this.#losses).then((isNoticed) => {
@@ -312,7 +303,7 @@ export class RemoteOutlet extends Outlet implements TopicLinkOwner {
       port.sendReliable(this.member, message.subarray(startOfTopic(message, 0))),
     );
     const results = await Promise.allSettled(sent);
-    this.#written = undefined;
+    this.#batches.clearWritten();
     for (const result of results) {
       if (result.status === 'rejected') {
         this.#host.onLoss(this, serial, serial);
@@ -372,7 +363,7 @@ export class RemoteOutlet extends Outlet implements TopicLinkOwner {
       const wanted = all.filter((message) => this.#subscribesTo(topicOf(message)));
       if (wanted.length === 0) continue;
       this.push({ chunk: wanted.length === all.length ? chunk : concatBytes(wanted), serial });
-      this.#routedSerial = serial;
+      this.#batches.noteRouted(serial);
     }
     this.proceed();
   }
@@ -391,8 +382,8 @@ export class RemoteOutlet extends Outlet implements TopicLinkOwner {
   #closeLink(event: OutletEvent, pauseMs = 0): void {
     this.link?.close();
     this.link = undefined;
-    this.#written = undefined;
-    this.#heardSerial = NONE;
+    this.#batches.clearWritten();
+    this.#batches.noteHeard(false);
     this.#take(event);
     for (const known of [this.#topics, this.#prefixes])
       for (const topic of known) this.#host.routes.delete(topic, known === this.#prefixes, this);
