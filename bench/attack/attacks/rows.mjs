@@ -3,13 +3,17 @@
 import { chooseBackend } from '../../../modules/core/kernels/backend.js';
 import { lan } from '../../../modules/core/protocol/base/config.js';
 import { GossipEngine } from '../../../modules/core/protocol/engine.js';
+import { atOnce } from '../../../modules/core/util/sliced-task.js';
 import { pack } from '../../../modules/core/wire/stream-job.js';
-import { decodeSync, EMPTY_PARTS, encodeSync, SYNC_PART } from '../../../modules/core/wire/sync-message.js';
+import { decodeSync, encodeSyncInTurns, SYNC_PART, SYNC_VERSION } from '../../../modules/core/wire/sync-message.js';
 import { pushPull } from '../wire.mjs';
 
 const MEMBERS = 100_000;
 const FROM = { ip: Uint8Array.of(127, 0, 0, 1), port: 9 };
-const OPENING = { ...EMPTY_PARTS, step: 1, parts: 0, key: new Uint32Array(4), salt: 1, items: 0, sumLow: 0, sumHigh: 0 };
+const NO_BYTES = new Uint8Array(0);
+const EMPTY_PARTS = { cells: 0, sketch: NO_BYTES, rangeBits: 0, ranges: NO_BYTES, blocks: [], wants: new Uint32Array(0), userState: NO_BYTES };
+const OPENING = { ...EMPTY_PARTS, version: SYNC_VERSION.plain, step: 1, parts: 0, key: new Uint32Array(4), salt: 1, items: 0, sumLow: 0, sumHigh: 0 };
+const encodeSync = (message) => atOnce(encodeSyncInTurns(message));
 
 export const attackers = ['anybody', 'member'];
 export const fillsTable = true;

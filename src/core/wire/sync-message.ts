@@ -1,6 +1,6 @@
 import { ByteReader } from '../util/byte-reader.ts';
 import { allocUnsafe, COPIED_BYTES_MAX } from '../util/bytes.ts';
-import { atOnce, type SlicedTask } from '../util/sliced-task.ts';
+import type { SlicedTask } from '../util/sliced-task.ts';
 import { DELTA_BLOCK_BYTES_MAX, DIGEST_CELL_BYTES, MESSAGE, NAME_BYTES_MAX, REJECT } from './constants.ts';
 
 /**
@@ -78,24 +78,8 @@ export interface SyncMessage {
 }
 
 const NO_BYTES = new Uint8Array(0);
-/** The field values of a version 1 message that has no parts. */
-export const EMPTY_PARTS = {
-  version: SYNC_VERSION.plain,
-  cells: 0,
-  sketch: NO_BYTES,
-  rangeBits: 0,
-  ranges: NO_BYTES,
-  blocks: [] as readonly Uint8Array[],
-  wants: new Uint32Array(0),
-  userState: NO_BYTES,
-} as const;
 
-/** Encodes a message. */
-export function encodeSync(message: SyncMessage): Uint8Array {
-  return atOnce(encodeSyncInTurns(message));
-}
-
-/** Like encodeSync(), but as a generator that pauses, so that a long message does not block the event loop. */
+/** Encodes a message. The generator pauses, so that a long message does not block the event loop. */
 export function* encodeSyncInTurns(message: SyncMessage): SlicedTask<Uint8Array> {
   const { parts, sketch, ranges, blocks, wants, userState } = message;
   const rowBytes = blocks.reduce((sum, block) => sum + block.length + 5, 0);

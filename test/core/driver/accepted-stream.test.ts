@@ -9,10 +9,10 @@ import type { StreamConnection } from '../../../src/core/transport/stream-connec
 import type { Address } from '../../../src/core/util/address.ts';
 import { MESSAGE } from '../../../src/core/wire/constants.ts';
 import { parsePushPull } from '../../../src/core/wire/stream-body.ts';
-import { EMPTY_PARTS, encodeSync } from '../../../src/core/wire/sync-message.ts';
 import { LONG } from '../../helpers/long.ts';
 import { type Group, single, type TestNode } from '../../helpers/pair.ts';
 import { encodePushPull, nodeState } from '../wire/push-pull.ts';
+import { EMPTY_PARTS, encodeSync } from '../wire/sync-messages.ts';
 
 const NO_BYTES = new Uint8Array(0);
 

@@ -11,17 +11,12 @@ import type { GossipEngine } from '../../../src/core/protocol/engine.ts';
 import { bytesOf } from '../../../src/core/util/bytes.ts';
 import { Prng } from '../../../src/core/util/prng.ts';
 import { MESSAGE, STATUS } from '../../../src/core/wire/constants.ts';
-import {
-  decodeSync as decodeWithin,
-  EMPTY_PARTS,
-  encodeSync,
-  SYNC_PART,
-  type SyncMessage,
-} from '../../../src/core/wire/sync-message.ts';
+import { decodeSync as decodeWithin, SYNC_PART, type SyncMessage } from '../../../src/core/wire/sync-message.ts';
 import { LONG, LONG_SWEEP } from '../../helpers/long.ts';
 import { Group, single, type TestNode } from '../../helpers/pair.ts';
 import { SWEEP, seedsTo, sweep } from '../../helpers/sweep.ts';
 import { encodePushPull, nodeState } from '../wire/push-pull.ts';
+import { EMPTY_PARTS, encodeSync } from '../wire/sync-messages.ts';
 
 const BACKENDS: readonly BackendName[] = hasNativeClass('Digest') ? ['js', 'native'] : ['js'];
 const FROM = { ip: Uint8Array.of(10, 9, 9, 9), port: 4000 };

@@ -10,7 +10,7 @@ import { writeDeath } from '../../../src/core/wire/death-list.ts';
 import { decodeMessage, type Message } from '../../../src/core/wire/decode.ts';
 import { encodeAlive, encodeNodeState } from '../../../src/core/wire/messages.ts';
 import { senderTag } from '../../../src/core/wire/sender-tag.ts';
-import { decodeSync, EMPTY_PARTS, encodeSync, SYNC_PART } from '../../../src/core/wire/sync-message.ts';
+import { decodeSync, SYNC_PART } from '../../../src/core/wire/sync-message.ts';
 import { AVERAGE_KIND, encodeAverage, parseAverage } from '../../../src/features/layers/averaging/average-message.ts';
 import { encodeCoordinate, parseCoordinate } from '../../../src/features/layers/coordinates/coordinate-message.ts';
 import {
@@ -28,6 +28,7 @@ import { ENVELOPE, encodeEnvelope, parseEnvelope } from '../../../src/features/l
 import { Replicator } from '../../../src/features/maps/replicator.ts';
 import { deadBytes } from '../../helpers/messages.ts';
 import { encoded, encodeMessage } from './encode.ts';
+import { EMPTY_PARTS, encodeSync } from './sync-messages.ts';
 
 const FILE = new URL('../../vectors/hearsay-messages.json', import.meta.url);
 const recorded: Record<string, string> = existsSync(FILE) ? JSON.parse(readFileSync(FILE, 'utf8')) : {};
