@@ -11,7 +11,8 @@ import { spawn } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
-import { reportPicture } from '../../modules/lab/loadtest/html.js';
+import { declarationPlot, tracePlot } from '../../modules/lab/loadtest/html.js';
+import { escapeHtml, HEIGHT, WIDTH } from '../../modules/lab/loadtest/plot.js';
 import { commit, methodLine } from '../../scripts/markers.mjs';
 import { packetFloorUs } from './packet-floor.mjs';
 import { TARGET } from './target.mjs';
@@ -222,6 +223,20 @@ async function joins() {
     }
   }
   return table(['nodes through one seed', 'where', 'all saw all', 'us of processor per member that one learned of', 'of one processor'], rows);
+}
+
+/** The plots of the report as one picture. */
+function reportPicture(report, where) {
+  const head = `${number(report.nodes)} nodes on one machine, ${report.scenario}`;
+  const place = (svg, top) => svg.replace('<svg ', `<svg x="0" y="${top}" width="${WIDTH}" height="${HEIGHT}" `);
+  return `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 ${WIDTH} ${2 * HEIGHT + 70}" font-family="system-ui, sans-serif">
+<style>text { fill: #6b7686; font-size: 12px; } .head { fill: #1d2430; font-size: 17px; font-weight: 600; } .axis { stroke: #d6dbe3; } path { fill: none; stroke: #2166ac; stroke-width: 2; } path.b { stroke: #d6604d; stroke-dasharray: 5 4; }</style>
+<rect width="100%" height="100%" fill="#fff"/>
+<text class="head" x="16" y="26">${escapeHtml(head)}</text><text x="16" y="46">${escapeHtml(where)}</text>
+${place(declarationPlot(report, WIDTH), 62)}
+${place(tracePlot(report, WIDTH), 62 + HEIGHT)}
+</svg>
+`;
 }
 
 /** Draws the plots of one report. */

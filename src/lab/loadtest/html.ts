@@ -1,5 +1,5 @@
 import { page, settingsSection } from './page.ts';
-import { escapeHtml, HEIGHT, NARROW_WIDTH, plot, WIDTH } from './plot.ts';
+import { escapeHtml, NARROW_WIDTH, plot, WIDTH } from './plot.ts';
 import type { LoadTestReport, Quantiles } from './report.ts';
 
 /** What the command knows about a run, beside its report. */
@@ -127,27 +127,12 @@ function quantileTable(head: string, times: Readonly<Record<string, Quantiles | 
 ${rows.join('\n')}</table>`;
 }
 
-/** The plots of the report as one picture. */
-export function reportPicture(report: LoadTestReport, where: string): string {
-  const head = `${count(report.nodes)} nodes on one machine, ${report.scenario}`;
-  const place = (svg: string, top: number): string =>
-    svg.replace('<svg ', `<svg x="0" y="${top}" width="${WIDTH}" height="${HEIGHT}" `);
-  return `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 ${WIDTH} ${2 * HEIGHT + 70}" font-family="system-ui, sans-serif">
-<style>text { fill: #6b7686; font-size: 12px; } .head { fill: #1d2430; font-size: 17px; font-weight: 600; } .axis { stroke: #d6dbe3; } path { fill: none; stroke: #2166ac; stroke-width: 2; } path.b { stroke: #d6604d; stroke-dasharray: 5 4; }</style>
-<rect width="100%" height="100%" fill="#fff"/>
-<text class="head" x="16" y="26">${escapeHtml(head)}</text><text x="16" y="46">${escapeHtml(where)}</text>
-${place(declarationPlot(report, WIDTH), 62)}
-${place(tracePlot(report, WIDTH), 62 + HEIGHT)}
-</svg>
-`;
-}
-
-function declarationPlot({ curve, verdictsExpected }: LoadTestReport, width: number): string {
+export function declarationPlot({ curve, verdictsExpected }: LoadTestReport, width: number): string {
   const points = curve.map(([ms, verdicts]) => [ms, (100 * verdicts) / Math.max(1, verdictsExpected)] as const);
   return plot([{ style: 'a', points }], 'ms since the kill', '% of all dead declarations', 0, 100, width);
 }
 
-function tracePlot({ trace, nodes }: LoadTestReport, width: number): string {
+export function tracePlot({ trace, nodes }: LoadTestReport, width: number): string {
   const fromMs = trace[0]?.[0] ?? 0;
   const least = trace.map(([ms, min]) => [(ms - fromMs) / 1000, Number.isFinite(min) ? min : 0] as const);
   const most = trace.map(([ms, , , max]) => [(ms - fromMs) / 1000, max] as const);
