@@ -38,12 +38,12 @@ export class Entry {
   #closed: Promise<void> | undefined;
 
   constructor(closable: Closable, index: number) {
-    const server = serverOf(closable);
+    const { connections, clients } = watch(closable);
     this.name = `close[${index}]`;
     this.#closable = closable;
-    this.#kind = kindOf(closable, server);
-    this.#servers = server ? [ServerConnections.of(server)] : [];
-    this.#clients = isWebSocketServer(closable) ? WebSocketClients.of(closable) : undefined;
+    this.#kind = kindOf(closable, connections?.server);
+    this.#servers = connections ? [connections] : [];
+    this.#clients = clients;
   }
 
   get isServer(): boolean {
@@ -162,9 +162,17 @@ function mayCallBack(close: (done: () => void) => unknown): boolean {
 
 /** Begins to watch the connections of the entries' servers, so that a later drain knows those that are open by then. */
 export function watchServers(closables: readonly Closable[]): void {
-  for (const closable of closables) {
-    const server = serverOf(closable);
-    if (server) ServerConnections.of(server);
-    if (isWebSocketServer(closable)) WebSocketClients.of(closable);
-  }
+  for (const closable of closables) watch(closable);
+}
+
+/** The watchers of an entry's server. They are created at the first call. */
+function watch(closable: Closable): {
+  readonly connections: ServerConnections | undefined;
+  readonly clients: WebSocketClients | undefined;
+} {
+  const server = serverOf(closable);
+  return {
+    connections: server && ServerConnections.of(server),
+    clients: isWebSocketServer(closable) ? WebSocketClients.of(closable) : undefined,
+  };
 }
