@@ -83,7 +83,7 @@ async function run(filter: string, flags: BenchFlags, command: Command): Promise
     node: process.version,
     container: containerLimits(),
   };
-  const where = `${hardware()}, ${environment.platform}, Node ${environment.node}`;
+  const where = `${hardware(environment.container)}, ${environment.platform}, Node ${environment.node}`;
   if (!hasNative && (filter === LOAD_TEST || flags.html !== undefined))
     throw new Error(`there is nothing to compare without the addon: ${chosen.reason}`);
   // Without a report file or a check, nothing is left to do for a reader that has closed its pipe.
@@ -102,7 +102,7 @@ async function run(filter: string, flags: BenchFlags, command: Command): Promise
   if (busy) warnings.push(busy);
   const summary = summarize(results, load, flags.nodes);
   const { roundMs, nodes, loadRounds } = flags;
-  const head = { ...provenanceOf(command), where, filter, rounds: ROUNDS, roundMs, nodes, loadRounds };
+  const head = { ...provenanceOf(command, {}, where), filter, rounds: ROUNDS, roundMs, nodes, loadRounds };
   if (flags.json) printJson({ environment, ...head, reason: chosen.reason, results, load, summary, warnings });
   else if (hasNative && !printsReport(flags)) {
     const proof = results.length > 0 ? 'Both backends produced the same bytes in every case.\n' : '';
@@ -145,7 +145,8 @@ async function measureKernels(filter: string, backends: readonly Backend[], flag
 async function measureLoad({ nodes, loadRounds }: BenchFlags, warnings: string[]): Promise<LoadRound[]> {
   const rounds: LoadRound[] = [];
   try {
-    // Only before the first round, because the process keeps much of its memory for the next.
+    // Only before the first round, because the process keeps much of its memory for the next. The free
+    // memory is read again, because the kernels' cases have run since the start.
     if (loadRounds > 0) checkMemory(nodes, process.platform, false, containerLimits().freeBytes);
     for (let round = 1; round <= loadRounds; round++) {
       for (const backend of round % 2 === 1 ? (['native', 'js'] as const) : (['js', 'native'] as const)) {

@@ -48,12 +48,16 @@ export interface Provenance {
   readonly where: string;
 }
 
-export function provenanceOf(command: Command, resolved: Readonly<Record<string, unknown>> = {}): Provenance {
+export function provenanceOf(
+  command: Command,
+  resolved: Readonly<Record<string, unknown>> = {},
+  where = `${hardware()}, Node ${process.version}, ${new Date().toISOString().slice(0, 10)}.`,
+): Provenance {
   return {
     commandLine: commandLine(command, resolved),
     version: VERSION,
     backend: (command.getOptionValue('backend') as string | undefined) ?? chooseBackend().name,
-    where: `${hardware()}, Node ${process.version}, ${new Date().toISOString().slice(0, 10)}.`,
+    where,
   };
 }
 
