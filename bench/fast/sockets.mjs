@@ -15,7 +15,6 @@ import { declarationPlot, tracePlot } from '../../modules/lab/loadtest/html.js';
 import { escapeHtml, HEIGHT, WIDTH } from '../../modules/lab/loadtest/plot.js';
 import { commit, methodLine } from '../../scripts/markers.mjs';
 import { packetFloorUs } from './packet-floor.mjs';
-import { TARGET } from './target.mjs';
 
 /** The difficult scenarios, which `scale` runs with every size. */
 const SCALE_SCENARIOS = 'kill-50%,flip-flop,loss-80%-some,paused';
@@ -38,6 +37,8 @@ const places = values.where.split(',');
  */
 const TOLERANCE = { ratio: 0.25, ms: 250 };
 const SCENARIO_NODES = 1000;
+/** The CPU cores of the machine that is to run 10,000 nodes. */
+const PROCESSORS = 2;
 const PICTURE_NODES = 2000;
 const STEADY_SECONDS = 600;
 
@@ -92,7 +93,7 @@ async function atRest() {
       each(report.cpu - report.cpuKernel),
       each(report.cpuKernel),
       `${number(100 * report.cpu)} %`,
-      number((TARGET.processors / report.cpu) * nodes),
+      number((PROCESSORS / report.cpu) * nodes),
       mib(report.rssBytes),
     ]);
     least.push(`${number((perSecond * floorUs) / 1e4)} % at ${number(nodes)} members`);

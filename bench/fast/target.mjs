@@ -1,2 +1,0 @@
-/** The target size, and the machine for it. */
-export const TARGET = { nodes: 10_000, processors: 2 };
