@@ -7,9 +7,10 @@ import type { AddressInfo } from 'node:net';
 import { resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { Command, Option } from 'commander';
-import { methodLine, writeBetween } from '../../scripts/markers.mjs';
+import { methodLine } from '../../scripts/markers.mjs';
 import { children } from '../servers.ts';
 import { sized } from '../size.ts';
+import { writeByRows } from '../split-table.ts';
 import { median } from '../statistics.ts';
 import { INSTANCES, range } from './instances.ts';
 import { ROWS } from './rows.ts';
@@ -23,11 +24,20 @@ const REST_MS = sized(1000, 50);
 const FETCH_RATIO_MAX = 1.25;
 /** A lost UDP packet would otherwise make the run wait forever. */
 const RUN_MS_MAX = 600_000;
+/** The rows of docs/performance.md. They include the two in which Consul leads the most. */
+const MAIN_ROWS = [
+  'DNS A, 20 instances: CPU, µs',
+  '`health/service`, 1,000 instances: CPU, µs',
+  'a change reaches one blocking query: p50, ms',
+  'a change reaches 500 blocking queries: p50, ms',
+  'a change, with ten watches of other services: CPU, µs',
+  'RSS of the agent that served the reads, MB',
+];
 
 const { only, build, write, inside } = new Command('make discovery-speed')
   .addOption(new Option('--only <pattern>', 'run the rows whose title matches').conflicts('write'))
   .option('--build <folder>', 'measure the dist/ of another checkout', (folder) => resolve(folder), ROOT)
-  .option('--write', 'put the result into docs/performance.md')
+  .option('--write', 'put the result into docs/performance.md and docs/internals/figures.md')
   .addOption(new Option('--inside').hideHelp())
   .parse()
   .opts<{ only?: string; build: string; write?: boolean; inside?: boolean }>();
@@ -104,5 +114,5 @@ print(
   `\nMedians of ${ROUNDS} alternating rounds, after a warm-up. "Cold" is the ratio in a row's first round. ${methodLine('make discovery-speed')}`,
 );
 console.log(`missed: ${missed.join('; ') || 'nothing'}`);
-if (write) writeBetween('docs/performance.md', 'discovery-speed', lines);
+if (write) writeByRows('discovery-speed', lines, (title) => !MAIN_ROWS.includes(title));
 process.exit(sized(Math.min(1, missed.length), 0));

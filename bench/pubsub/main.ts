@@ -1,16 +1,17 @@
 // `make pubsub`: topics beside Redis pub/sub and core NATS, over loopback. Linux only; it starts `redis-server` and
-// `nats-server`. --write puts the table into docs/performance.md.
+// `nats-server`. --write puts the table into docs/performance.md, and its broadcasts into docs/internals/figures.md.
 //
 //   [--processes 3,12] [--bytes 100,2000,16000] [--rounds 3] [--buses publish,Redis,NATS,broadcast,unacked] [--write]
 import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
-import { methodLine, writeBetween } from '../../scripts/markers.mjs';
+import { methodLine } from '../../scripts/markers.mjs';
 import { freePort } from '../../scripts/programs.mjs';
 import { cpuUsOf } from '../cpu-time.ts';
 import { children, startServer } from '../servers.ts';
 import { sized } from '../size.ts';
+import { writeByColumns } from '../split-table.ts';
 import { median, quantile } from '../statistics.ts';
 import type { Addresses } from './buses.ts';
 import type { Load, Reading } from './process.ts';
@@ -129,5 +130,7 @@ const lines = [
   `CPU time is per message, for all processes and the broker. Medians of ${rounds} rounds of ${ROUND_MS} ms, after ${WARM_UP_ROUNDS} rounds of warm-up, with ${SETTLE_MS} ms between rounds. ${methodLine('make pubsub')}`,
 ];
 console.log(lines.join('\n'));
-if (values.write) writeBetween('docs/performance.md', 'pubsub', lines);
+const columnsOf = (...wanted: string[]): number[] => buses.flatMap((bus, i) => (wanted.includes(bus) ? i + 1 : []));
+if (values.write)
+  writeByColumns('pubsub', lines, columnsOf('publish', 'Redis', 'NATS'), columnsOf('publish', 'broadcast', 'unacked'));
 process.exit(0);

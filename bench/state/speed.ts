@@ -5,11 +5,12 @@ import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { Command, Option } from 'commander';
-import { methodLine, writeBetween } from '../../scripts/markers.mjs';
+import { methodLine } from '../../scripts/markers.mjs';
 import { freePort } from '../../scripts/programs.mjs';
 import { cpuUsOf } from '../cpu-time.ts';
 import { children, startServer } from '../servers.ts';
 import { sized } from '../size.ts';
+import { writeByRows } from '../split-table.ts';
 import { median, quantile } from '../statistics.ts';
 import type { Commands } from './speed-process.ts';
 
@@ -32,6 +33,8 @@ interface Row {
   readonly limits?: readonly number[];
   /** The highest ratio of the second value to the first. */
   readonly growthMax?: number;
+  /** Rows of local reads go to docs/internals/figures.md. */
+  readonly isRead?: boolean;
 }
 type Processes = [ChildProcess, ChildProcess, ChildProcess, ...ChildProcess[]];
 
@@ -52,7 +55,7 @@ interface Load {
 const { only, build, write } = new Command('make map-speed')
   .addOption(new Option('--only <part>', 'run one part').choices(['steady', 'large', 'twelve']).conflicts('write'))
   .option('--build <folder>', 'measure the dist/ of another checkout', fileURLToPath(new URL('../..', import.meta.url)))
-  .option('--write', 'put the result into docs/performance.md')
+  .option('--write', 'put the result into docs/performance.md and docs/internals/figures.md')
   .parse()
   .opts<{ only?: string; build: string; write?: boolean }>();
 const shown = (value: number): string => value.toLocaleString('en', { maximumSignificantDigits: 2 });
@@ -167,9 +170,14 @@ async function largeMap(): Promise<Row[]> {
   return [
     { title: `${shown(KEYS)} writes arrive, ms`, values: of('fillMs'), limits: [LIMIT.fill] },
     { title: 'a new replica has them, ms', values: of('replicaMs'), limits: [LIMIT.replica] },
-    { title: '`getJson()` / `has()` of 1,000 of them, µs', values: of('getJson', 'has'), limits: [LIMIT.getJson] },
-    { title: `\`size\` at ${sizes}`, values: growthOf('size'), growthMax: LIMIT.growth },
-    { title: `ten keys by prefix at ${sizes}`, values: growthOf('prefix'), growthMax: LIMIT.growth },
+    {
+      title: `\`getJson()\` / \`has()\` of 1,000 of ${shown(KEYS)} keys, µs`,
+      values: of('getJson', 'has'),
+      limits: [LIMIT.getJson],
+      isRead: true,
+    },
+    { title: `\`size\` at ${sizes}`, values: growthOf('size'), growthMax: LIMIT.growth, isRead: true },
+    { title: `ten keys by prefix at ${sizes}`, values: growthOf('prefix'), growthMax: LIMIT.growth, isRead: true },
   ];
 }
 
@@ -219,5 +227,5 @@ lines.push(
   `Rows of writes are medians of ${ROUNDS} alternating rounds, after a warm-up. ${methodLine('make map-speed')}`,
 );
 console.log(`${lines.join('\n')}\nmissed: ${missed.join('; ') || 'nothing'}`);
-if (write) writeBetween('docs/performance.md', 'map-speed', lines);
+if (write) writeByRows('map-speed', lines, (title) => rows.some((row) => row.title === title && row.isRead));
 process.exit(sized(Math.min(1, missed.length), 0));
