@@ -122,6 +122,11 @@ export interface Bridge {
   /** False for a member without a Cluster, which exists only in a simulation. */
   hasProgram?(member: string): boolean;
   members(): readonly MemberInfo[];
+  /**
+   * Call this after building a list of members or instances for the program. A program that asks each of its many inline
+   * members in turn would otherwise silence all of them (see ThreadHeartbeats).
+   */
+  afterRead?(): void;
   member(name: string): MemberInfo | undefined;
   /** Shared memory with the members; undefined when they are not shared. */
   readonly arenas: SharedArenas | undefined;

@@ -5,11 +5,14 @@ import { isLiving, type Member, toMember } from './member.ts';
 /** Converts a list of rows to public Member objects. */
 export class MemberSnapshot {
   readonly #selfName: string;
+  readonly #converted: (() => void) | undefined;
   #infos: readonly MemberInfo[] = [];
   #all: readonly Member[] = [];
   #living: readonly Member[] = [];
 
-  constructor(selfName: string) {
+  /** `converted` is called after each conversion. */
+  constructor(selfName: string, converted?: () => void) {
+    this.#converted = converted;
     this.#selfName = selfName;
   }
 
@@ -27,5 +30,6 @@ export class MemberSnapshot {
     this.#infos = infos;
     this.#all = infos.map((info) => toMember(info, this.#selfName));
     this.#living = this.#all.filter(isLiving);
+    this.#converted?.();
   }
 }

@@ -237,6 +237,11 @@ export class NodeRuntime {
     return this.#members?.find(name);
   }
 
+  /** See ThreadHeartbeats. A transport of the program has no part in that. */
+  sendOverdueHeartbeats(): void {
+    if (!this.#stopped && !this.#hooks.transport) this.#transport.flush();
+  }
+
   /** Runs a command of the Cluster object. */
   async call<K extends RuntimeCommandName>(
     name: K,

@@ -45,6 +45,10 @@ class InlineBridge implements Bridge {
     return this.#runtime.member(name);
   }
 
+  afterRead(): void {
+    this.#runtime.sendOverdueHeartbeats();
+  }
+
   close(): Promise<void> {
     return Promise.resolve();
   }

@@ -88,6 +88,9 @@ export function fireTimer(parts: EngineParts, nowMs: number, timer: Timer): void
     case TIMER.joinList:
       parts.fast?.lists.tick(nowMs);
       break;
+    case TIMER.heldStarts:
+      parts.fast?.heldStarts?.tick(nowMs, lateMs);
+      break;
     case TIMER.accusationCheck:
       parts.checks.onTimer(nowMs, timer.subject, lateMs);
       break;

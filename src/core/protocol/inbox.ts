@@ -381,7 +381,16 @@ export class Inbox {
     }
     this.#tags ??= new SenderTags(members);
     message[0] = (message[0] as number) & ~TAGGED;
-    layers.receive(nowMs, this.#tags.slotOf(nowMs, from, message, end), message.subarray(0, end), false, from);
+    const slot = this.#tags.slotOf(nowMs, from, message, end);
+    const untagged = message.subarray(0, end);
+    if (slot >= 0 || !this.#awaitsValidation(from, untagged)) layers.receive(nowMs, slot, untagged, false, from);
+  }
+
+  #awaitsValidation(from: Address, message: Uint8Array): boolean {
+    const { layers, validation } = this.#parts;
+    const handle = (atMs: number, copy: Uint8Array): void =>
+      layers.receive(atMs, this.#context.members.slotAt(from), copy, false, from);
+    return !layers.takesStrangers(message) && validation.defer(from, message, handle);
   }
 
   #deliver(from: string, { ip, port }: Address, payload: Uint8Array, via: 'packet' | 'broadcast'): void {

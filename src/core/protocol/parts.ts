@@ -5,6 +5,7 @@ import { Prng } from '../util/prng.ts';
 import { MESSAGE } from '../wire/constants.ts';
 import { PacketEnvelope } from '../wire/packet.ts';
 import { RUMOR_ORIGIN_BYTES_MAX } from '../wire/rumor.ts';
+import { SENDER_TAG_BYTES } from '../wire/sender-tag.ts';
 import { StreamEnvelope } from '../wire/stream.ts';
 import { Awareness } from './base/awareness.ts';
 import type { EngineConfig } from './base/config.ts';
@@ -15,6 +16,7 @@ import { Sequences } from './base/sequences.ts';
 import { createStats } from './base/stats.ts';
 import { Timers } from './base/timers.ts';
 import type { GossipEvent } from './base/types.ts';
+import type { Host } from './built-in.ts';
 import { Commands } from './commands.ts';
 import { AccusationChecks } from './detector/accusation-checks.ts';
 import { Accusations } from './detector/accusations.ts';
@@ -43,7 +45,7 @@ import { MemberEvents } from './membership/member-events.ts';
 import { Membership, type TableWatcher } from './membership/membership.ts';
 import { DirectUpdates } from './packets/direct-updates.ts';
 import { Gate } from './packets/gate.ts';
-import { Outbox } from './packets/outbox.ts';
+import { Outbox, PART_BYTES } from './packets/outbox.ts';
 import { ackSeqNo, Streams } from './packets/streams.ts';
 import { Unicast } from './packets/unicast.ts';
 import { UpdateQueue } from './packets/update-queue.ts';
@@ -60,6 +62,7 @@ import { Reconnect } from './sync/reconnect.ts';
 import { areBothFast, type Context } from './table/context.ts';
 import { FarthestMember } from './table/farthest-member.ts';
 import { JoinBurst } from './table/join-burst.ts';
+import { MassStart } from './table/mass-start.ts';
 import { Everybody } from './table/scope.ts';
 import { SuspicionLog } from './table/suspicion-log.ts';
 import { allowFastPath, configureTable } from './table/table-fields.ts';
@@ -72,6 +75,8 @@ import { Zones } from './zones/zones.ts';
 
 /** Delay before requesting the members that did not fit into the table, ms. */
 const MISSED_MS = 250;
+/** What a packet needs for a layer's body besides the body itself: its length, type, layer id and sender tag. */
+const TAGGED_PART_BYTES = PART_BYTES + 2 + SENDER_TAG_BYTES;
 
 /**
  * Creates the parts of an engine and connects them. A part knows only the context and what it gets here, not
@@ -104,15 +109,17 @@ export function makeParts(config: EngineConfig, kernels: EngineKernels, emit: (e
     },
     onListLost: (nowMs) => pushPull.planWithoutList(nowMs),
   });
+  const host: Host = { queue: undefined, resumedMs: Number.NEGATIVE_INFINITY, lagMs: 0 };
   const context: Context = {
     config,
-    host: { queue: undefined, resumedMs: Number.NEGATIVE_INFINITY, lagMs: 0 },
+    host,
     kernels,
     members,
     self,
     unverified,
     scope,
     joinBurst,
+    massStart: new MassStart(timers, scope, host),
     timers,
     prng,
     awareness,
@@ -208,6 +215,10 @@ export function makeParts(config: EngineConfig, kernels: EngineKernels, emit: (e
     },
     sendOnSlices: (first, second) =>
       fast?.sendShared(timers.nowMs, first && unicast.tagged(first), unicast.tagged(second)),
+    holdForSlice: (bytes, take) =>
+      fast?.holdRecords(timers.nowMs, bytes, () =>
+        take(outbox.updateCapacity - TAGGED_PART_BYTES).map((message) => unicast.tagged(message)),
+      ) === true,
     setChecksum: (id, checksum) => repair.setChecksum(timers.nowMs, id, checksum),
     ping: (slot, report) => pings.send(timers.nowMs, members.nameBytes(slot), members.address(slot), 0, report),
     gossipPlain: (payload, done) => rumors.broadcastPlain(payload, commands.tokenFor(done)),

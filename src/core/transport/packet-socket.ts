@@ -1,5 +1,6 @@
 import type { Address } from '../util/address.ts';
 import { HearsayError } from '../util/errors.ts';
+import { fairSliceMs } from '../util/slice.ts';
 
 export interface PacketHandlers {
   /**
@@ -70,6 +71,26 @@ export const TURN_BYTES = 8 * 1024;
  * loop, so that timers and streams can run.
  */
 export const PASS_MS = 10;
+
+/**
+ * Times a socket's passes. A socket that has left datagrams waiting gets as long as the rest of the event loop has taken
+ * since. Otherwise a slice leader among many inline members could not keep up, and its pings would wait for ever.
+ */
+export class Passes {
+  #interruptedMs: number | undefined;
+
+  /** Returns when the pass that begins now has to end. */
+  begin(): number {
+    const nowMs = performance.now();
+    const waitedMs = nowMs - (this.#interruptedMs ?? nowMs);
+    this.#interruptedMs = undefined;
+    return nowMs + Math.max(PASS_MS, fairSliceMs(waitedMs));
+  }
+
+  interrupt(): void {
+    this.#interruptedMs = performance.now();
+  }
+}
 /** Largest payload of a UDP datagram over IPv4. */
 export const DATAGRAM_BYTES_MAX = 65507;
 

@@ -36,7 +36,7 @@ export class ThreadHeartbeats {
     this.#members.delete(socket);
   }
 
-  /** Call this after each turn of any member. */
+  /** Call this after each turn of any member, and after other long work for one. */
   sendOverdue(): void {
     if (this.#members.size < 2) return;
     const nowMs = this.#now();

@@ -10,10 +10,10 @@ import {
   bindError,
   DATAGRAM_BYTES_MAX,
   newPacketStats,
-  PASS_MS,
   type PacketHandlers,
   type PacketSocket,
   type PacketStats,
+  Passes,
   SOCKET_BUFFER_BYTES,
   TURN_BYTES,
 } from './packet-socket.ts';
@@ -49,6 +49,7 @@ export type FollowSeal = (use: NativeUdpSocket['useSeal']) => (() => void) | und
 export class BatchedSocket implements PacketSocket {
   readonly kind = 'batched';
   readonly #stats = newPacketStats();
+  readonly #passes = new Passes();
   readonly #bind: Address;
   readonly #handlers: PacketHandlers;
   readonly #native: NativeUdpConstructor;
@@ -266,11 +267,11 @@ export class BatchedSocket implements PacketSocket {
   }
 
   /**
-   * Delivers the received datagrams in turns. It stops when none are left, or when PASS_MS has elapsed and at least
+   * Delivers the received datagrams in turns. It stops when none are left, or when the pass is over and at least
    * `passPackets` were delivered. `isPolled` is true when the event loop has just reported the socket.
    */
   #drain(isPolled: boolean): void {
-    const endMs = performance.now() + PASS_MS;
+    const endMs = this.#passes.begin();
     let left = this.#passPackets;
     while (this.#closing === undefined) {
       if (this.#delivered === this.#received && !this.#receive()) return;
@@ -282,6 +283,7 @@ export class BatchedSocket implements PacketSocket {
       if (left > 0 || performance.now() < endMs) continue;
       // The time for this pass is over. The event loop will report datagrams that are still in the socket, but not
       // those that we have already read into the ring. So schedule the delivery of those ourselves.
+      this.#passes.interrupt();
       if (!isBatchDone) this.#keepRing(isPolled);
       return;
     }

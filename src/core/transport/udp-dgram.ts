@@ -7,9 +7,9 @@ import {
   bindError,
   DATAGRAM_BYTES_MAX,
   newPacketStats,
-  PASS_MS,
   type PacketHandlers,
   type PacketSocket,
+  Passes,
   SEND_QUEUE_BYTES_MAX,
   SOCKET_BUFFER_BYTES,
   TURN_BYTES,
@@ -26,6 +26,7 @@ interface Waiting {
 export class DgramSocket implements PacketSocket {
   readonly kind = 'dgram';
   readonly stats = newPacketStats();
+  readonly #passes = new Passes();
   readonly #bind: Address;
   readonly #handlers: PacketHandlers;
   readonly #hosts: HostCache;
@@ -142,11 +143,11 @@ export class DgramSocket implements PacketSocket {
   }
 
   /**
-   * Delivers the queued datagrams in groups of about TURN_BYTES, and calls turn() after each group. After PASS_MS it
+   * Delivers the queued datagrams in groups of about TURN_BYTES, and calls turn() after each group. When the pass is over it
    * yields to the event loop, and continues later.
    */
   #deliver(): void {
-    const endMs = performance.now() + PASS_MS;
+    const endMs = this.#passes.begin();
     let done = 0;
     do {
       for (let turnBytes = 0; turnBytes < TURN_BYTES && done < this.#waiting.length; ) {
@@ -162,7 +163,9 @@ export class DgramSocket implements PacketSocket {
       if (this.#closing === undefined) this.#handlers.turn();
     } while (done < this.#waiting.length && performance.now() < endMs);
     for (const { bytes } of this.#waiting.splice(0, done)) this.#waitingBytes -= bytes.length;
-    if (this.#waiting.length > 0) setImmediate(() => this.#deliver());
+    if (this.#waiting.length === 0) return;
+    this.#passes.interrupt();
+    setImmediate(() => this.#deliver());
   }
 
   #handleSendError(to: Address, error: NodeJS.ErrnoException): void {

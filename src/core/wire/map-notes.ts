@@ -20,6 +20,9 @@ export const NOTE = {
   remote: 7,
 } as const;
 
+/** The offset of the map's name, with its length prefix, in a NOTE.records. */
+export const RECORDS_NAME_AT = 3;
+
 /** The id of a map's checksum in heartbeats. The map's name, with its length prefix, is at `at`. */
 export function mapIdAt(bytes: Uint8Array, at: number): number {
   return mixBits(hashBytes(HASH_START, bytes, at + 1, Math.min(bytes.length, at + 1 + (bytes[at] ?? 0))));

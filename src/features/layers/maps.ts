@@ -2,7 +2,9 @@ import type { BuiltInKind, BuiltInPort } from '../../core/protocol/built-in.ts';
 import type { Layer, MemberRef } from '../../core/protocol/layer.ts';
 import { bytesEqual } from '../../core/util/bytes.ts';
 import { MAPS_BIT } from '../../core/wire/constants.ts';
-import { isRecords, mapIdAt } from '../../core/wire/map-notes.ts';
+import { isRecords, mapIdAt, RECORDS_NAME_AT } from '../../core/wire/map-notes.ts';
+import { countFirstRecords } from '../../core/wire/record-notes.ts';
+import { FirstRecords } from './first-records.ts';
 
 export interface MapUnicast {
   /** The receiver's name. '' sends a NOTE.records to all members, through the slice leaders. */
@@ -44,6 +46,7 @@ export class Maps implements Layer {
   readonly #port: BuiltInPort;
   #isOpen = false;
   #lastForwarded: Uint8Array | undefined;
+  #held: FirstRecords | undefined;
   /** The ids of the open maps. */
   readonly #ids = new Set<number>();
 
@@ -52,11 +55,17 @@ export class Maps implements Layer {
   }
 
   receive(_: number, from: MemberRef, body: Uint8Array): void {
+    const { massStart } = this.#port;
     if (isRecords(body)) {
+      const id = mapIdAt(body, RECORDS_NAME_AT);
+      const first = massStart.isPossible ? countFirstRecords(body) : 0;
+      if (first > 0) massStart.note(first, this.#ids.has(id) ? id : undefined);
       if (body[2] === 1) this.#forward(withHops(body, 0));
-      if (!this.#ids.has(mapIdAt(body, 3))) return;
+      if (!this.#ids.has(id)) return;
     }
-    if (this.#isOpen) this.#port.report(MESSAGE, from.name, body);
+    if (!this.#isOpen) return;
+    const event = massStart.isUnderWay ? { ...MESSAGE, roundTripMs: 3 * massStart.unreadMs } : MESSAGE;
+    this.#port.report(event, from.name, body);
   }
 
   checksumDiffers(id: number, member: MemberRef | undefined): void {
@@ -76,7 +85,13 @@ export class Maps implements Layer {
   #forward(note: Uint8Array): void {
     if (this.#lastForwarded && bytesEqual(note, this.#lastForwarded)) return;
     this.#lastForwarded = note;
-    this.#port.sendOnSlices(undefined, note);
+    if (!this.#port.massStart.isUnderWay || !this.#hold(note)) this.#port.sendOnSlices(undefined, note);
+  }
+
+  #hold(note: Uint8Array): boolean {
+    this.#held ??= new FirstRecords();
+    const held = this.#held;
+    return held.hold(note, (bytes) => this.#port.holdForSlice(bytes, (bytesMax) => held.take(bytesMax)));
   }
 
   #send({ to, bytes, isReliable, isDense, id }: MapUnicast): void {

@@ -75,6 +75,8 @@ export class Directory {
   readonly #services = new Map<string, Service>();
   readonly #owners = new Map<string, Owner>();
   readonly #changed: (name: string) => void;
+  /** Called after the instances of a service were brought up to date for a reader. */
+  readonly #rebuilt: (() => void) | undefined;
   readonly #readZone: ZoneReader;
   readonly #lostZones = new Set<string>();
   /** Service names, indexed by their lower-case form. Built lazily, and discarded when the names change. */
@@ -82,7 +84,8 @@ export class Directory {
   /** Number of records that were unreadable, or beyond the limit for one member. */
   refused = 0;
 
-  constructor(changed: (name: string) => void, readZone: ZoneReader = () => undefined) {
+  constructor(changed: (name: string) => void, readZone: ZoneReader = () => undefined, rebuilt?: () => void) {
+    this.#rebuilt = rebuilt;
     this.#readZone = readZone;
     this.#changed = changed;
   }
@@ -226,6 +229,7 @@ export class Directory {
     }
     changed.clear();
     instances.update(removed, added);
+    this.#rebuilt?.();
     return instances;
   }
 

@@ -12,6 +12,8 @@ export interface RegistryPort {
   readonly map: ServiceMap;
   /** All members that the node knows. */
   members(): readonly RegistryMember[];
+  /** See Bridge.afterRead(). */
+  readonly afterRead?: () => void;
   /** Estimated round trips to other members, ms, by name. */
   distances(): Promise<Iterable<readonly [member: string, ms: number]>>;
   readonly zoneOf: ZoneReader;

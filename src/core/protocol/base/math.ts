@@ -133,3 +133,6 @@ export function pushGossipRounds(n: number, fanout: number): number {
 export function updateTicks(mult: number, n: number, fanout: number): number {
   return Math.ceil(pushGossipRounds(n, fanout) + transmitLimit(mult, n) / fanout);
 }
+
+/** A cluster of up to this many members has no slice leaders. Each member sends its urgent updates directly to all. */
+export const DIRECT_MEMBERS = 32;

@@ -55,6 +55,8 @@ export const TIMER = {
   joinList: 26,
   /** The next step of the check of an accusation; `subject` is the id of the check. */
   accusationCheck: 27,
+  /** Send the announcements that a slice leader has held during a mass start. */
+  heldStarts: 28,
   /** Compare our member list with that of our successor. */
   repair: 29,
 } as const;

@@ -117,7 +117,8 @@ export class Heartbeats {
 
   /** How late a heartbeat may be, ms. */
   get graceMs(): number {
-    return heartbeatGraceMs(this.#context.config, this.#lateness.timeoutMs(0));
+    const { config, massStart } = this.#context;
+    return Math.max(heartbeatGraceMs(config, this.#lateness.timeoutMs(0)), massStart.unreadMs);
   }
 
   /** True while the HeartbeatOffload consumes our successor's heartbeats. The engine then hears only of late ones. */

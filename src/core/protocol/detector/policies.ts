@@ -56,6 +56,14 @@ export function announcedPauseMs({ members }: Context, slot: number): number {
 }
 
 /**
+ * How long a probe waits for a member before it asks others, ms. In a mass start members are busy and their lists
+ * differ, so a member that does not owe us a heartbeat gets the longest pause. Its own predecessor watches it.
+ */
+export function probePauseMs(context: Context, slot: number, owesHeartbeat: boolean): number {
+  return !owesHeartbeat && context.massStart.isUnderWay ? PAUSE_ALLOWANCES_MS[3] : announcedPauseMs(context, slot);
+}
+
+/**
  * How long an indirect prober waits for the target's ack before it sends a nack, ms. `slot` is the target's slot, or -1
  * when the target is not a known member.
  */

@@ -5,7 +5,7 @@ import { pickedSlots } from '../table/table-fields.ts';
 import type { MajorityPoll } from './majority-poll.ts';
 import { noteAck, type ProbeParts } from './parts.ts';
 import { NACKS_NEEDED, Ping } from './ping.ts';
-import { announcedPauseMs } from './policies.ts';
+import { probePauseMs } from './policies.ts';
 import {
   confirmingMs,
   confirmingStepMs,
@@ -28,6 +28,7 @@ const REMOTE_REQUESTS = 16;
 
 interface Ring {
   readonly successor: number;
+  readonly getsHeartbeats: boolean;
   /** The indirect prober that last reached a member that we could not reach directly. The next probe asks it first. */
   readonly lastProber: number | undefined;
   remoteAckMs: number;
@@ -51,6 +52,7 @@ export class RingProbe extends Ping<ProbeParts> {
   readonly #ring: Ring;
   /** True when the member is not our successor, so that a failed round-robin probe has started this one. */
   readonly #isSecondProbe: boolean;
+  readonly #owesHeartbeat: boolean;
   /**
    * The number of indirect probers that we asked, and the number of nacks ("no answer for me either") that they sent.
    * Only probers with the fast profile are asked for a nack and counted, because the nacks of others would come too
@@ -71,6 +73,7 @@ export class RingProbe extends Ping<ProbeParts> {
     this.#waitedMs = waitedMs;
     this.#ring = ring;
     this.#isSecondProbe = slot !== ring.successor;
+    this.#owesHeartbeat = !this.#isSecondProbe && ring.getsHeartbeats;
     const { config, farthest, stats } = parts.context;
     const directMs = config.ringTimeoutMs + farthest.allowanceMs(slot);
     this.stepAt(this.startMs + directMs);
@@ -133,7 +136,7 @@ export class RingProbe extends Ping<ProbeParts> {
    */
   #waitsForPause(nowMs: number, lateMs: number): boolean {
     const { context } = this.port;
-    const leftMs = announcedPauseMs(context, this.slot) - this.#waitedMs;
+    const leftMs = probePauseMs(context, this.slot, this.#owesHeartbeat) - this.#waitedMs;
     if (leftMs <= 0) return false;
     if (this.stage === 'direct') this.#take('overload');
     else {

@@ -80,6 +80,11 @@ export class Ring {
     return this.#successor.slot;
   }
 
+  /** True when the last sign of life from our successor was a heartbeat, so that it takes us for its predecessor. */
+  get getsHeartbeats(): boolean {
+    return this.heartbeats.hasHeard(this.#successor) && this.heartbeats.heardMs >= this.#heardMs;
+  }
+
   start(nowMs: number): void {
     const { config, prng, self } = this.#context;
     if (!self.isFast) return;

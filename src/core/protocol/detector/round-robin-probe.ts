@@ -7,7 +7,7 @@ import { areBothFast } from '../table/context.ts';
 import { pickedSlots } from '../table/table-fields.ts';
 import { noteAck, type ProbeParts } from './parts.ts';
 import { Ping } from './ping.ts';
-import { announcedPauseMs, policyOf, SWIM } from './policies.ts';
+import { policyOf, probePauseMs, SWIM } from './policies.ts';
 import { isLateOnRoundRobin, lossyLinkMs, roundRobinProbeMs } from './timing.ts';
 import { ROUND_ROBIN_PROBE } from './transitions.ts';
 
@@ -129,7 +129,7 @@ export class RoundRobinProbe extends Ping<ProbeParts> {
    * afterwards, because a node that is cut off suspects members only through round-robin probes.
    */
   #waitsForPause(nowMs: number): boolean {
-    const leftMs = announcedPauseMs(this.port.context, this.slot) - this.#waitedMs;
+    const leftMs = probePauseMs(this.port.context, this.slot, false) - this.#waitedMs;
     if (leftMs <= 0) return false;
     this.#waitedMs += leftMs;
     this.stepAt(nowMs + leftMs);

@@ -1,3 +1,4 @@
+import { STATUS } from '../../wire/constants.ts';
 import { BURST_JOINS_MIN, COUNTED_MS, RecentCount } from '../base/recent-count.ts';
 import type { Sequences } from '../base/sequences.ts';
 import { ROUTE, URGENCY, type UrgentPath } from '../gossip/urgent-path.ts';
@@ -5,12 +6,13 @@ import type { Outbox } from '../packets/outbox.ts';
 import type { UpdateQueue } from '../packets/update-queue.ts';
 import { areBothFast, type Context } from '../table/context.ts';
 import { BURST } from '../table/join-burst.ts';
+import { HeldStarts, type TakeRecords } from './held-starts.ts';
 import { JoinLists, type ListSender } from './join-lists.ts';
 import { SliceLeaders } from './slice-leaders.ts';
 import { MASS_DEATHS_MIN } from './slice-pacing.ts';
 import { TwoHop } from './two-hop.ts';
 
-/** The deaths of a mass failure are gossiped only while fewer than this many updates are queued. */
+/** The deaths that we pass on are gossiped only while fewer than this many updates are queued. */
 const MASS_QUEUE_MAX = 16;
 
 /** What the fast profile needs of SWIM. */
@@ -34,6 +36,8 @@ export interface FastPathParts {
 export class FastPath implements UrgentPath {
   readonly leaders: SliceLeaders;
   readonly lists: JoinLists;
+  /** Created when we first lead a slice in a mass start. */
+  heldStarts: HeldStarts | undefined;
   readonly #context: Context;
   readonly #parts: FastPathParts;
   readonly #twoHop: TwoHop;
@@ -66,13 +70,19 @@ export class FastPath implements UrgentPath {
     if (urgency === URGENCY.gonePassedOn) this.#gone.note(nowMs, count);
     const slice = this.leaders.isLeader ? ROUTE.slice : 0;
     if (urgency === URGENCY.own || urgency === URGENCY.joinOwn) return slice | ROUTE.leaders | ROUTE.gossip;
-    const needsGossip = !this.isRepaired || (urgency === URGENCY.gonePassedOn && this.#isMassFailure(nowMs));
+    const needsGossip = !this.isRepaired || (urgency === URGENCY.gonePassedOn && this.#gossipsDeaths(nowMs));
     return slice | (needsGossip ? ROUTE.gossip : 0);
   }
 
-  send(nowMs: number, route: number, message: Uint8Array, isDeath: boolean): boolean {
+  send(nowMs: number, route: number, message: Uint8Array, slot: number, isStart: boolean): boolean {
     const toLeaders = (route & ROUTE.leaders) === 0 || this.#twoHop.add(nowMs, 'leaders', message);
-    return ((route & ROUTE.slice) === 0 || this.#twoHop.add(nowMs, 'slice', message, isDeath)) && toLeaders;
+    return ((route & ROUTE.slice) === 0 || this.#sendToSlice(nowMs, message, slot, isStart)) && toLeaders;
+  }
+
+  /** See BuiltInPort.holdForSlice(). */
+  holdRecords(nowMs: number, bytes: number, take: TakeRecords): boolean {
+    this.leaders.update();
+    return this.#holder?.holdRecords(nowMs, bytes, take) === true;
   }
 
   /**
@@ -124,18 +134,36 @@ export class FastPath implements UrgentPath {
     if (this.leaders.isLeader) this.#twoHop.resendDeaths(nowMs);
   }
 
+  #sendToSlice(nowMs: number, message: Uint8Array, slot: number, isStart: boolean): boolean {
+    if (isStart && this.#holder?.holdUpdate(nowMs, slot, message)) {
+      // The leaders of the other zones will hold the announcement too, so it must not wait on its way there.
+      if (this.#context.scope.has(slot) && this.leaders.relays().length > 0) this.#twoHop.add(nowMs, 'relays', message);
+      return true;
+    }
+    const held = this.heldStarts?.takeUpdate(slot);
+    if (held) this.#twoHop.add(nowMs, 'slice', held);
+    return this.#twoHop.add(nowMs, 'slice', message, this.#context.members.status(slot) === STATUS.dead);
+  }
+
+  /** Collects the announcements for our slice while a mass start is under way. */
+  get #holder(): HeldStarts | undefined {
+    if (!this.#context.massStart.isUnderWay || !this.leaders.hasSlices) return undefined;
+    this.heldStarts ??= new HeldStarts(this.#context, this.#parts.outbox, this.leaders);
+    return this.heldStarts;
+  }
+
   get #isOn(): boolean {
     return this.#context.config.urgentNews && this.#context.self.isFast;
   }
 
   /**
-   * True when many members have just died and the gossip queue is short. Deaths are then gossiped, in addition to being
-   * sent through the slice leaders. Many leaders may be among the dead, and RingRepair alone would be too slow to
-   * inform the members that they serve.
+   * True when deaths are gossiped, in addition to being sent through the slice leaders, because RingRepair alone would
+   * be too slow. In a mass failure many leaders may be among the dead, and in a mass start repairs wait.
    */
-  #isMassFailure(nowMs: number): boolean {
-    const isMany = this.#gone.isMany(nowMs, this.#context.scope.memberCount, MASS_DEATHS_MIN);
-    return isMany && !this.#context.timers.isOverloaded && this.#parts.queue.size < MASS_QUEUE_MAX;
+  #gossipsDeaths(nowMs: number): boolean {
+    const { massStart, scope, timers } = this.#context;
+    const isRepairSlow = this.#gone.isMany(nowMs, scope.memberCount, MASS_DEATHS_MIN) || massStart.isUnderWay;
+    return isRepairSlow && !timers.isOverloaded && this.#parts.queue.size < MASS_QUEUE_MAX;
   }
 
   #countJoins(nowMs: number, count: number): void {

@@ -107,7 +107,7 @@ export class RingRepair {
       // heartbeat. The other allows for it learning of the change later than we did, because the members that forward
       // updates (SliceLeaders) delay an update that closely follows another.
       const atMs = Math.max(nowMs, this.#changedMs + 2 * SETTLE_MS);
-      this.#tickAt(this.#differing(nowMs, 0).length > 0 ? atMs : undefined);
+      if (this.#unexplained(nowMs, 0).length > 0) this.#tickAt(atMs);
     } else if (theirs.members !== this.#digestLike(theirs) && nowMs - this.#answeredMs >= SETTLE_MS) {
       this.#answeredMs = nowMs;
       this.#recentChanges(nowMs)?.send(this.#parts.outbox, [slot]);
@@ -135,7 +135,7 @@ export class RingRepair {
       this.#awaitSuccessor(nowMs);
       return;
     }
-    const differing = this.#differing(nowMs, lateMs);
+    const differing = this.#unexplained(nowMs, lateMs);
     if (differing.length === 0) return;
     const heartbeatMs = ring.heartbeats.heardMs;
     // Use a timer to compare again just after the next heartbeat. A heartbeat with unchanged digests is not decoded, so
@@ -191,6 +191,18 @@ export class RingRepair {
       this.#awaited.untilMs = nowMs + waitMs;
     }
     this.#tickAt(this.#awaited.untilMs);
+  }
+
+  /**
+   * Like #differing(), without the differences that the batches of a mass start will probably remove. Sets the timer to
+   * the end of the mass start if there are any, and otherwise cancels it.
+   */
+  #unexplained(nowMs: number, lateMs: number): [id: number | undefined, Mismatch][] {
+    const { massStart } = this.#context;
+    const all = this.#differing(nowMs, lateMs);
+    const left = all.filter(([id, mismatch]) => !massStart.explains(id) || mismatch.waitedMs(nowMs) >= BATCH_MS);
+    this.#tickAt(left.length < all.length ? massStart.endMs : undefined);
+    return left;
   }
 
   /**

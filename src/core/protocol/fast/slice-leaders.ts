@@ -1,12 +1,10 @@
 import { nextBelowRank, sliceOf, sliceRank } from '../../kernels/arenas/ring-search.ts';
 import { ringPosition } from '../../util/ring.ts';
 import { STATUS } from '../../wire/constants.ts';
+import { DIRECT_MEMBERS } from '../base/math.ts';
 import { FEW_SHARE } from '../base/recent-count.ts';
 import type { Context } from '../table/context.ts';
 import { watchRow } from '../table/table-fields.ts';
-
-/** A cluster of up to this many members has no leaders. Each member sends its urgent updates directly to all. */
-const DIRECT_MEMBERS = 32;
 
 /** The leader of a slice. Slot -1 = none. */
 interface Leader {
@@ -275,6 +273,11 @@ export class SliceLeaders {
   /** Slots of the other members of our slice. */
   followers(): number[] {
     return this.findFollowers().filter((slot) => isEligible(this.#context, slot));
+  }
+
+  /** Slots of the relays among the followers. */
+  relays(): number[] {
+    return this.#context.scope.ownRelays.filter((slot) => this.findFollowers().includes(slot));
   }
 
   /**

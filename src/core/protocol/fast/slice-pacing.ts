@@ -4,6 +4,7 @@ import type { Outbox } from '../packets/outbox.ts';
 import type { UpdateBatch } from '../packets/update-batch.ts';
 import type { Context } from '../table/context.ts';
 import type { DeathLists } from './death-lists.ts';
+import { HELD_BYTES_MAX, PacedRelease } from './paced-release.ts';
 
 /** The minimum number of deaths that counts as a mass failure, however small the cluster is. */
 export const MASS_DEATHS_MIN = 3;
@@ -11,11 +12,8 @@ export const MASS_DEATHS_MIN = 3;
 const QUIET_MS = 120;
 /** The shortest time between two checks of a held batch, ms. */
 const RECHECK_MS = 20;
-/** A batch that keeps growing is released after this time, ms, or at this size. */
+/** A batch that keeps growing is released after this time, ms. */
 const HELD_MS_MAX = 10_000;
-const HELD_BYTES_MAX = 48 * 1024;
-/** The datagrams of one step of a release. A receiver's share is not divided, so that it is merged in one turn. */
-const STEP_PACKETS = 48;
 
 /**
  * Makes a mass failure one event for a slice, if its leader is short of CPU (protocol §24.6). Each packet to the slice
@@ -27,20 +25,19 @@ export class SlicePacing {
   readonly #context: Context;
   readonly #outbox: Outbox;
   readonly #lists: DeathLists;
+  readonly #release: PacedRelease;
   readonly #deaths = new RecentCount();
   #deathMs = LONG_AGO_MS;
   #lateTimerMs = LONG_AGO_MS;
   /** Any other update ends the wait, because it must neither be delayed nor overtake a death. */
   #hasOthers = false;
   #heldMs: number | undefined;
-  #packets: readonly Uint8Array[] = [];
-  /** The members that have yet to get `#packets`. The last ones come first. */
-  #receivers: number[] = [];
 
   constructor(context: Context, outbox: Outbox, lists: DeathLists) {
     this.#context = context;
     this.#outbox = outbox;
     this.#lists = lists;
+    this.#release = new PacedRelease(context, outbox);
   }
 
   onQueued(nowMs: number, isDeath: boolean): void {
@@ -53,8 +50,8 @@ export class SlicePacing {
   /** Holds the batch, or releases a part. Returns the time until the next step, ms, or 0 if the caller may send. */
   step(nowMs: number, lateMs: number, batch: UpdateBatch, receivers: () => number[]): number {
     // Until the batch is out, our neighbours lack it, and a repair would send it again.
-    if (this.#heldMs !== undefined || this.#receivers.length > 0) this.#context.timers.noteLateness(OVERLOAD.lateMs);
-    if (this.#receivers.length > 0) return this.#release();
+    if (this.#heldMs !== undefined || this.#release.isRunning) this.#context.timers.noteLateness(OVERLOAD.lateMs);
+    if (this.#release.isRunning) return this.#step();
     const mayWait = !this.#hasOthers && !batch.isEmpty && batch.bytes < HELD_BYTES_MAX;
     if (mayWait && lateMs >= OVERLOAD.lateMs && this.#deaths.isMany(nowMs, 0, MASS_DEATHS_MIN)) this.#heldMs ??= nowMs;
     const waitMs = mayWait ? this.#waitMs(nowMs, lateMs) : 0;
@@ -63,9 +60,8 @@ export class SlicePacing {
     this.#heldMs = undefined;
     this.#hasOthers = false;
     if (!wasHeld && !(this.#context.timers.isOverloaded && batch.bytes > this.#outbox.updateCapacity)) return 0;
-    this.#packets = this.#lists.encode(nowMs, batch);
-    this.#receivers = receivers();
-    return this.#release();
+    this.#release.add(this.#lists.encode(nowMs, batch), receivers());
+    return this.#step();
   }
 
   /**
@@ -83,13 +79,8 @@ export class SlicePacing {
     return heldForMs < HELD_MS_MAX && isWaiting ? Math.max(RECHECK_MS, patienceMs) : 0;
   }
 
-  #release(): number {
-    const { members, stats } = this.#context;
-    const some = this.#receivers.splice(-Math.ceil(STEP_PACKETS / this.#packets.length));
-    const known = some.filter((slot) => members.isUsed(slot) && members.hasAddress(slot));
-    for (const slot of known) this.#outbox.sendEncoded(this.#packets, slot);
-    stats.urgentPackets += known.length * this.#packets.length;
-    if (this.#receivers.length === 0) this.#packets = [];
+  #step(): number {
+    this.#release.step();
     return 1;
   }
 }

@@ -24,9 +24,9 @@ export const busyPauseMs = (lateMs: number): number => Math.min(200, 6 * lateMs)
 
 /**
  * The receivers of an update. `slice` includes the leader of the next slice. `replicas` are the members of our slice
- * that have maps.
+ * that have maps, and `relays` those that pass updates on to other zones.
  */
-type Audience = 'leaders' | 'slice' | 'replicas';
+type Audience = 'leaders' | 'slice' | 'replicas' | 'relays';
 
 /**
  * Sends updates to everybody in two hops (protocol §24.4; after Gupta, Liskov, Rodrigues 2004,
@@ -81,7 +81,9 @@ export class TwoHop {
       return;
     }
     this.#isPaused = true;
-    const { leaders, slice } = this.#batches;
+    const { leaders, relays, slice } = this.#batches;
+    if (relays?.isEmpty === false)
+      this.#context.stats.urgentPackets += relays.send(this.#outbox, this.#leaders.relays());
     if (leaders?.isEmpty === false)
       this.#context.stats.urgentPackets += leaders.send(this.#outbox, this.#leaders.firstHop());
     const waitMs = slice && this.#pacing?.step(nowMs, lateMs, slice, () => this.#withNext(this.#leaders.followers()));

@@ -13,6 +13,7 @@ import { ChangeView } from '../table/change-view.ts';
 import { addPacket } from '../table/codec-fields.ts';
 import type { Context } from '../table/context.ts';
 import { BURST } from '../table/join-burst.ts';
+import { opensMaps } from '../table/mass-start.ts';
 import { forgetExtensions, RecordView } from '../table/record-view.ts';
 import { hasGoneMembers, listedChanges, mayReap, neededSpace, ownIncarnation } from '../table/table-fields.ts';
 import { growTable, reserveTable } from '../table/table-growth.ts';
@@ -326,7 +327,8 @@ export class Membership {
     // If the flag `stalled` or `state` has changed, forward it now to the members that rely on us for updates (our
     // slice, see SliceLeaders). Waiting for the member's gossip would not work: by then our table has the change, and
     // we forward only what is new.
-    if (((ext ^ known) & (EXT.stalled | EXT.state)) !== 0) this.#updates.forwardToSlice(slot);
+    if (((ext ^ known) & (EXT.stalled | EXT.state)) !== 0)
+      this.#updates.forwardToSlice(slot, ((ext ^ known) & EXT.stalled) === 0);
   }
 
   /**
@@ -459,6 +461,7 @@ export class Membership {
     const { flags, incarnation, kind, prevStatus, slot, status } = change;
     const { stats, unverified, suspicionLog } = this.#context;
     const updates = this.#updates;
+    if (opensMaps(change) && !isStream(cause.source)) this.#context.massStart.note();
     const ended = (flags & CHANGE_FLAG.suspicionEnded) !== 0 ? this.suspicions.end(slot) : undefined;
     switch (kind) {
       case CHANGE_KIND.alive:

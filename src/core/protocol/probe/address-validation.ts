@@ -18,6 +18,9 @@ export const VALIDATIONS_MAX = 1024;
 /** The number of pings sent to a newcomer that does not answer. */
 export const VALIDATION_PINGS = 2;
 
+/** The most messages of one newcomer that wait for its validation. */
+const DEFERRED_MAX = 4;
+
 /**
  * An unknown sender is looked up by scanning the member table. These scans are rate-limited to an average of this many
  * rows per received datagram.
@@ -49,7 +52,11 @@ interface Candidate {
   readonly name: Uint8Array;
   /** The first and the latest alive message about the newcomer. */
   readonly updates: Uint8Array[];
+  /** Its packets for layers, which wait for the result. */
+  readonly messages: ((nowMs: number) => void)[];
   isThere: boolean;
+  /** The timer of the latest ping. */
+  token: number;
   readonly onSilence: (() => void) | undefined;
 }
 
@@ -141,6 +148,20 @@ export class AddressValidation {
       this.#context.stats.newcomersRefused++;
       candidate.onSilence?.();
     } else this.#membership.learn(nowMs, candidate.updates);
+    for (const handle of candidate.messages) handle(nowMs);
+  }
+
+  /**
+   * Lets a message from an unknown address wait until the validation of that address has ended. Returns false when
+   * there is none, or no room. Otherwise a newcomer's first messages would be lost.
+   */
+  defer(from: Address, message: Uint8Array, handle: (nowMs: number, message: Uint8Array) => void): boolean {
+    const messages = this.#addresses.size > 0 ? this.#addresses.get(formatAddress(from))?.messages : undefined;
+    if (!messages || messages.length >= DEFERRED_MAX || message.length > this.#context.config.udpBufferBytes)
+      return false;
+    const copy = message.slice();
+    messages.push((nowMs) => handle(nowMs, copy));
+    return true;
   }
 
   /** True when this alive message would make us send packets to an address where no member was until now. */
@@ -175,8 +196,10 @@ export class AddressValidation {
     const waiting: Waiting = {
       // Merge the newcomer's updates from a timer, not here: the codec is still in use for the datagram with this ack.
       onAck: (ackMs) => {
-        if (!candidate.isThere) timers.schedule(ackMs, TIMER.addressValidation, seqNo);
+        if (candidate.isThere) return;
         candidate.isThere = true;
+        timers.cancel(candidate.token);
+        timers.schedule(ackMs, TIMER.addressValidation, seqNo);
       },
       onNack: () => {},
     };
@@ -187,7 +210,9 @@ export class AddressValidation {
       ping,
       name: record.name.slice(),
       updates: [update],
+      messages: [],
       isThere: false,
+      token: 0,
       onSilence,
       pingsLeft: VALIDATION_PINGS,
     };
@@ -204,6 +229,7 @@ export class AddressValidation {
     outbox.reserve(ping.length);
     outbox.bytes.set(ping, outbox.top);
     outbox.commit(outbox.top + ping.length, to, 0);
-    this.#context.timers.schedule(nowMs + 2 * this.#context.config.probeTimeoutMs, TIMER.addressValidation, seqNo);
+    const { config, timers } = this.#context;
+    candidate.token = timers.schedule(nowMs + 2 * config.probeTimeoutMs, TIMER.addressValidation, seqNo);
   }
 }

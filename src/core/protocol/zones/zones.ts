@@ -121,7 +121,11 @@ export class Zones implements ZoneScope {
   }
 
   get isRelay(): boolean {
-    return this.#own !== undefined && this.#relaysOf(this.#own).includes(this.#members.selfSlot);
+    return this.#own !== undefined && this.ownRelays.includes(this.#members.selfSlot);
+  }
+
+  get ownRelays(): readonly number[] {
+    return this.#own === undefined ? [] : this.#relaysOf(this.#own);
   }
 
   others(): Map<string, readonly number[]> {

@@ -5,6 +5,7 @@ import type { MapStore } from '../../store/map-store.ts';
 import { KEY_SPACE, nodeOf } from '../../store/record.ts';
 import type { Arrival } from '../../store/store-types.ts';
 import { BODY, RECORDS } from '../body.ts';
+import type { MassStartHint } from '../mass-start-hint.ts';
 import { isFirst, type ReplicaPeers } from '../peers/replica-peers.ts';
 import { HubRoute } from './hub-route.ts';
 import { PushLog, type PushPort } from './push-log.ts';
@@ -50,6 +51,7 @@ export interface SpreaderOptions {
 
 interface SpreaderPort extends PushPort {
   readonly budget: SendBudget;
+  readonly massStart: MassStartHint;
   /** Sends a packet to these members, and must copy it. `kind` is BODY.rumors, BODY.forwarded or RECORDS. */
   send(to: readonly string[], kind: number, packet: Uint8Array): void;
   /** Starts an anti-entropy exchange with `peer`. */
@@ -156,6 +158,7 @@ export class Spreader {
     if (arrival?.isDownload && this.#options.intervalMs > 0 && (this.isDirect || !isForAll)) return;
     if (!this.isRepaired) this.#addGossip(slot, isOurs);
     else if (isForAll) this.#addForAll(slot, entry, isOurs);
+    else if (this.#isHeldByLeaders(entry)) return;
     else if (arrival?.by === 'gossip') this.#addGossip(slot, false);
     else if (arrival?.by === 'exchange' && arrival.peer === writer) {
       // We got the record from its writer through an exchange, so the writer's own rumors may have reached nobody.
@@ -326,6 +329,11 @@ export class Spreader {
     return (
       by === 'forward' || this.#peers.isRemote(peer) || (by === 'gossip' && peer === writer && !this.#peers.has(peer))
     );
+  }
+
+  /** Gossip would overtake the leaders' batches, and bring each member such a record several times. */
+  #isHeldByLeaders(entry: StateEntry): boolean {
+    return entry.sequence === 1 && this.#port.massStart.isUnderWay && !isSentByName(entry, this.#options.packetBytes);
   }
 
   #addGossip(slot: number, isOurs: boolean): void {
