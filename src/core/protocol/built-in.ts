@@ -72,8 +72,9 @@ export interface Host {
 export interface MassStartView {
   readonly isPossible: boolean;
   readonly isUnderWay: boolean;
-  readonly unreadMs: number;
-  note(count: number, mapId?: number): void;
+  readonly roundTripMs: number;
+  note(count: number): void;
+  noteBatch(): void;
 }
 
 export interface BuiltInPort extends LayerPort {

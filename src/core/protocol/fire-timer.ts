@@ -11,7 +11,7 @@ export function fireTimer(parts: EngineParts, nowMs: number, timer: Timer): void
   const { host } = parts.context;
   // Timers have a resolution of 1 ms, so that much lateness is no lag.
   host.lagMs += (Math.max(0, lateMs - 1) - host.lagMs) / LAG_SAMPLES;
-  parts.timers.noteLateness(Math.min(lateMs, host.lagMs));
+  parts.timers.noteLateness(Math.min(lateMs, host.lagMs), lateMs);
   parts.pauses.note(nowMs, lateMs);
   switch (timer.kind) {
     case TIMER.probeTick:

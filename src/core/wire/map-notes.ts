@@ -1,3 +1,4 @@
+import { bytesOf } from '../util/bytes.ts';
 import { HASH_START, hashBytes, mixBits } from '../util/hash.ts';
 
 /**
@@ -14,11 +15,25 @@ export const NOTE = {
   clockAnswer: 2,
   /** Wraps an ordinary message about one map. Newer kinds of such messages are sent this way. */
   map: 3,
-  /** Records that are sent once to each member, not gossiped: hops left u8 | length of map name u8 | name | rumors. */
+  /** Records that are sent once to each member, not gossiped: HOPS u8 | length of map name u8 | name | rumors. */
   records: 4,
   /** A request to a member that holds a map, or its answer (cluster/api/maps/map-holders.ts). Needs MAPS_BIT. */
   remote: 7,
 } as const;
+
+/** The values of the byte `hops` in a NOTE.records. Releases up to 0.7.0 take `batched` for `last`. */
+export const HOPS = {
+  last: 0,
+  /** The receiver is a slice leader, and forwards the note. */
+  first: 1,
+  /** Like `last`, for records that the leader has held during a mass start. */
+  batched: 2,
+} as const;
+
+/** Name of the map that contains the registry's data. */
+export const SERVICES_MAP = 'hearsay.services';
+/** The id of that map (see mapIdAt()). */
+export const SERVICES_ID = mapIdAt(Uint8Array.of(SERVICES_MAP.length, ...bytesOf(SERVICES_MAP)), 0);
 
 /** The offset of the map's name, with its length prefix, in a NOTE.records. */
 export const RECORDS_NAME_AT = 3;

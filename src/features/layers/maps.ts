@@ -2,7 +2,7 @@ import type { BuiltInKind, BuiltInPort } from '../../core/protocol/built-in.ts';
 import type { Layer, MemberRef } from '../../core/protocol/layer.ts';
 import { bytesEqual } from '../../core/util/bytes.ts';
 import { MAPS_BIT } from '../../core/wire/constants.ts';
-import { isRecords, mapIdAt, RECORDS_NAME_AT } from '../../core/wire/map-notes.ts';
+import { HOPS, isRecords, mapIdAt, RECORDS_NAME_AT, SERVICES_ID } from '../../core/wire/map-notes.ts';
 import { countFirstRecords } from '../../core/wire/record-notes.ts';
 import { FirstRecords } from './first-records.ts';
 
@@ -58,13 +58,14 @@ export class Maps implements Layer {
     const { massStart } = this.#port;
     if (isRecords(body)) {
       const id = mapIdAt(body, RECORDS_NAME_AT);
-      const first = massStart.isPossible ? countFirstRecords(body) : 0;
-      if (first > 0) massStart.note(first, this.#ids.has(id) ? id : undefined);
-      if (body[2] === 1) this.#forward(withHops(body, 0));
+      const mayBeHeld = id === SERVICES_ID && massStart.isPossible;
+      if (body[2] === HOPS.batched) massStart.noteBatch();
+      else if (mayBeHeld) massStart.note(countFirstRecords(body));
+      if (body[2] === HOPS.first) this.#forward(withHops(body, HOPS.last), mayBeHeld && massStart.isUnderWay);
       if (!this.#ids.has(id)) return;
     }
     if (!this.#isOpen) return;
-    const event = massStart.isUnderWay ? { ...MESSAGE, roundTripMs: 3 * massStart.unreadMs } : MESSAGE;
+    const event = massStart.isUnderWay ? { ...MESSAGE, roundTripMs: massStart.roundTripMs } : MESSAGE;
     this.#port.report(event, from.name, body);
   }
 
@@ -77,21 +78,23 @@ export class Maps implements Layer {
       this.#isOpen = true;
       this.#reportSent(command.id, true);
     } else if (command.kind === 'checksum') this.#setChecksum(command.mapId, command.checksum);
-    else if (command.to === '') this.#port.sendOnSlices(withHops(command.bytes, 1), command.bytes);
+    else if (command.to === '') this.#port.sendOnSlices(withHops(command.bytes, HOPS.first), command.bytes);
     else this.#send(command);
   }
 
   /** Another zone sends its records to two of our members, and a busy zone spreads both copies. One is enough. */
-  #forward(note: Uint8Array): void {
+  #forward(note: Uint8Array, mayHold: boolean): void {
     if (this.#lastForwarded && bytesEqual(note, this.#lastForwarded)) return;
     this.#lastForwarded = note;
-    if (!this.#port.massStart.isUnderWay || !this.#hold(note)) this.#port.sendOnSlices(undefined, note);
+    if (!mayHold || !this.#hold(note)) this.#port.sendOnSlices(undefined, note);
   }
 
   #hold(note: Uint8Array): boolean {
     this.#held ??= new FirstRecords();
     const held = this.#held;
-    return held.hold(note, (bytes) => this.#port.holdForSlice(bytes, (bytesMax) => held.take(bytesMax)));
+    return held.hold(withHops(note, HOPS.batched), (bytes) =>
+      this.#port.holdForSlice(bytes, (bytesMax) => held.take(bytesMax)),
+    );
   }
 
   #send({ to, bytes, isReliable, isDense, id }: MapUnicast): void {

@@ -6,7 +6,7 @@ import { Fifo } from '../../core/util/fifo.ts';
 import { Prng } from '../../core/util/prng.ts';
 import { hmac } from '../../core/wire/crypto.ts';
 import { CHECKSUMS_MAX } from '../../core/wire/digests.ts';
-import { isRecords, mapIdAt, NOTE } from '../../core/wire/map-notes.ts';
+import { isRecords, mapIdAt, NOTE, SERVICES_MAP } from '../../core/wire/map-notes.ts';
 import { DueQueue } from './due-queue.ts';
 import { ListenerPace } from './listener-pace.ts';
 import { type MapOptions, type ResolvedMapOptions, resolveMapOptions } from './map-options.ts';
@@ -25,7 +25,6 @@ import {
   MAPS_MAX,
   MapDirectory,
   RESERVED_MAPS,
-  SERVICES_MAP,
 } from './replication/peers/map-directory.ts';
 import { PeerGate } from './replication/peers/peer-gate.ts';
 import { isReachable, type Peer } from './replication/peers/peers.ts';
@@ -321,7 +320,7 @@ export class Replicator {
         pushWindow: this.#pushWindow,
         budget: this.#budget,
       },
-      { ...options, isBuiltIn },
+      { ...options, isBuiltIn, isRegistry: name === SERVICES_MAP },
       // A map that is opened again must not repeat the ids of its exchanges, which the other members remember.
       new Prng(((this.#options.seed ^ hash(seed)) + this.#closes) >>> 0),
       (peers, kind, body, isReliable, sent, isDense) => {

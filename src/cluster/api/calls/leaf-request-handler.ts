@@ -1,9 +1,9 @@
 import { bytesOf } from '../../../core/util/bytes.ts';
 import { HearsayError } from '../../../core/util/errors.ts';
+import { SERVICES_MAP } from '../../../core/wire/map-notes.ts';
 import { callLayer } from '../../../features/layers/call.ts';
 import type { LeafAnswer } from '../../../features/layers/leaves/index.ts';
 import { OUTCOME } from '../../../features/layers/leaves/message.ts';
-import { SERVICES_MAP } from '../../../features/maps/replication/peers/map-directory.ts';
 import type { Registry } from '../../../features/registry/registry.ts';
 import { encodeMixed, type LeafRequest, parseMixed } from '../../leaf/request.ts';
 import type { ClusterMap } from '../maps/map.ts';

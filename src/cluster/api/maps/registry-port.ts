@@ -1,8 +1,8 @@
 import type { Clock } from '../../../core/util/clock.ts';
+import { SERVICES_MAP } from '../../../core/wire/map-notes.ts';
 import { zoneOf } from '../../../core/wire/zone.ts';
 import { callLayer } from '../../../features/layers/call.ts';
 import type { MapOptions } from '../../../features/maps/map-options.ts';
-import { SERVICES_MAP } from '../../../features/maps/replication/peers/map-directory.ts';
 import type { RegistryPort } from '../../../features/registry/port.ts';
 import { INSTANCES_MAX, KEY_BYTES_MAX, RECORD_BYTES_MAX } from '../../../features/registry/record.ts';
 import { Registry, type RegistryOptions } from '../../../features/registry/registry.ts';

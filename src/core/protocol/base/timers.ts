@@ -143,6 +143,7 @@ export class Timers {
    * itself, although the engine has not run.
    */
   turnLateMs = 0;
+  #overloadedSinceMs = LONG_AGO_MS;
   #overloadedUntilMs = LONG_AGO_MS;
 
   /** True while timers keep firing late. We then assume that the other members are short of CPU too. */
@@ -150,7 +151,14 @@ export class Timers {
     return this.nowMs < this.#overloadedUntilMs || this.nowMs - (this.nextMs() ?? this.nowMs) >= OVERLOAD.overdueMs;
   }
 
-  noteLateness(usualMs: number): void {
+  /** The time from the first to the latest late timer of the present overload, ms; 0 when there is none. */
+  get overloadedForMs(): number {
+    return this.isOverloaded ? this.#overloadedUntilMs - OVERLOAD.forMs - this.#overloadedSinceMs : 0;
+  }
+
+  /** `lateMs` is the lateness of the timer that fires now. The overload goes on if that timer was due during it. */
+  noteLateness(usualMs: number, lateMs = 0): void {
+    if (this.nowMs - lateMs >= this.#overloadedUntilMs) this.#overloadedSinceMs = this.nowMs;
     if (usualMs >= OVERLOAD.lateMs) this.#overloadedUntilMs = this.nowMs + OVERLOAD.forMs;
   }
 

@@ -57,10 +57,11 @@ export function announcedPauseMs({ members }: Context, slot: number): number {
 
 /**
  * How long a probe waits for a member before it asks others, ms. In a mass start members are busy and their lists
- * differ, so a member that does not owe us a heartbeat gets the longest pause. Its own predecessor watches it.
+ * differ, so a member that does not owe us a heartbeat gets the time of a round trip. Its own predecessor watches it.
  */
 export function probePauseMs(context: Context, slot: number, owesHeartbeat: boolean): number {
-  return !owesHeartbeat && context.massStart.isUnderWay ? PAUSE_ALLOWANCES_MS[3] : announcedPauseMs(context, slot);
+  const roundTripMs = owesHeartbeat ? 0 : Math.min(PAUSE_ALLOWANCES_MS[3], context.massStart.roundTripMs);
+  return Math.max(roundTripMs, announcedPauseMs(context, slot));
 }
 
 /**

@@ -67,7 +67,7 @@ export class FastPath implements UrgentPath {
     if (urgency === URGENCY.none || !this.#isOn) return ROUTE.gossip;
     this.leaders.update();
     if (urgency === URGENCY.joinOwn || urgency === URGENCY.joinPassedOn) this.noteJoins(nowMs, 1);
-    if (urgency === URGENCY.gonePassedOn) this.#gone.note(nowMs, count);
+    if (urgency === URGENCY.gonePassedOn) this.#noteGone(nowMs, count);
     const slice = this.leaders.isLeader ? ROUTE.slice : 0;
     if (urgency === URGENCY.own || urgency === URGENCY.joinOwn) return slice | ROUTE.leaders | ROUTE.gossip;
     const needsGossip = !this.isRepaired || (urgency === URGENCY.gonePassedOn && this.#gossipsDeaths(nowMs));
@@ -164,6 +164,11 @@ export class FastPath implements UrgentPath {
     const { massStart, scope, timers } = this.#context;
     const isRepairSlow = this.#gone.isMany(nowMs, scope.memberCount, MASS_DEATHS_MIN) || massStart.isUnderWay;
     return isRepairSlow && !timers.isOverloaded && this.#parts.queue.size < MASS_QUEUE_MAX;
+  }
+
+  #noteGone(nowMs: number, count: number): void {
+    this.#gone.note(nowMs, count);
+    if (this.#gone.isMany(nowMs, 0, MASS_DEATHS_MIN)) this.#context.massStart.noteMassFailure();
   }
 
   #countJoins(nowMs: number, count: number): void {

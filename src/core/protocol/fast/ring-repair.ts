@@ -1,5 +1,6 @@
 import { bytesOf } from '../../util/bytes.ts';
 import type { Digests } from '../../wire/digests.ts';
+import { SERVICES_ID } from '../../wire/map-notes.ts';
 import { LONG_AGO_MS, TIMER } from '../base/timers.ts';
 import type { AccusationChecks } from '../detector/accusation-checks.ts';
 import { encodeHeartbeat } from '../detector/heartbeats.ts';
@@ -200,7 +201,8 @@ export class RingRepair {
   #unexplained(nowMs: number, lateMs: number): [id: number | undefined, Mismatch][] {
     const { massStart } = this.#context;
     const all = this.#differing(nowMs, lateMs);
-    const left = all.filter(([id, mismatch]) => !massStart.explains(id) || mismatch.waitedMs(nowMs) >= BATCH_MS);
+    const isHeld = (id: number | undefined): boolean => massStart.isUnderWay && (id ?? SERVICES_ID) === SERVICES_ID;
+    const left = all.filter(([id, mismatch]) => !isHeld(id) || mismatch.waitedMs(nowMs) >= BATCH_MS);
     this.#tickAt(left.length < all.length ? massStart.endMs : undefined);
     return left;
   }

@@ -461,7 +461,7 @@ export class Membership {
     const { flags, incarnation, kind, prevStatus, slot, status } = change;
     const { stats, unverified, suspicionLog } = this.#context;
     const updates = this.#updates;
-    if (opensMaps(change) && !isStream(cause.source)) this.#context.massStart.note();
+    if (opensMaps(change) && !isStream(cause.source)) this.#context.massStart.note(1);
     const ended = (flags & CHANGE_FLAG.suspicionEnded) !== 0 ? this.suspicions.end(slot) : undefined;
     switch (kind) {
       case CHANGE_KIND.alive:

@@ -2,17 +2,29 @@ import { CHANGE_FLAG, CHANGE_KIND } from '../../kernels/contract.ts';
 import { DIRECT_MEMBERS } from '../base/math.ts';
 import { RecentCount } from '../base/recent-count.ts';
 import { LONG_AGO_MS, type Timers } from '../base/timers.ts';
+import type { MassStartView } from '../built-in.ts';
 
 /** In a mass start, a slice leader holds an announcement for at most this long, ms. */
 export const HELD_MS = 1000;
 /** The time that a leader needs to release a batch, ms: while there is CPU to spare, and at most. */
 const RELEASE_MS = { usual: 1000, most: 20_000 } as const;
+/** The work of a start grows with the square of the members. Up to this many, batches would cost more time than it. */
+const MEMBERS_MIN = 200;
+/** An overload must have lasted this long, ms. A single pause of the process is none. */
+const LASTING_MS = 2000;
 /** The recent announcements with which a mass start begins, and those with which it goes on. */
 const ANNOUNCEMENTS = { first: 16, further: 3 } as const;
-/** Batching is meant to end the overload. So a mass start goes on for this long without any, ms. */
+/** Batching is meant to end the overload, so a mass start goes on for this long without any, ms. */
 const CALM_MS = 10_000;
 
 type Change = { readonly kind: number; readonly flags: number };
+
+interface MassStartParts {
+  readonly timers: Timers;
+  readonly members: { readonly count: number };
+  readonly scope: { readonly memberCount: number };
+  readonly host: { readonly lagMs: number };
+}
 
 /** True for a change of capability flags that is no stall and no pause: the member has opened its first map. */
 export function opensMaps({ kind, flags }: Change): boolean {
@@ -28,34 +40,30 @@ export function isStart(change: Change): boolean {
 }
 
 /**
- * Recognizes a mass start (protocol §24.6): while we are overloaded, many members announce that they have maps, or
- * write their first records. Slice leaders then batch these announcements and the joins (see HeldStarts), so the
- * differences between neighbours need no repair.
+ * Recognizes a mass start (protocol §24.13): during a lasting overload, many members of a large cluster announce that
+ * they have maps, or register their first instances. Slice leaders then batch these announcements and the joins (see
+ * HeldStarts), so the differences between neighbours need no repair.
  */
-export class MassStart {
-  readonly #timers: Timers;
-  readonly #scope: { readonly memberCount: number };
-  readonly #host: { readonly lagMs: number };
+export class MassStart implements MassStartView {
+  readonly #parts: MassStartParts;
   readonly #announcements = new RecentCount();
   #announcedMs = LONG_AGO_MS;
   #overloadedMs = LONG_AGO_MS;
-  /** The ids of our maps in which first records have arrived during this mass start. */
-  #maps: Set<number> | undefined;
+  #failedMs = LONG_AGO_MS;
 
-  constructor(timers: Timers, scope: { readonly memberCount: number }, host: { readonly lagMs: number }) {
-    this.#host = host;
-    this.#timers = timers;
-    this.#scope = scope;
+  constructor(parts: MassStartParts) {
+    this.#parts = parts;
   }
 
-  /** False in a cluster that has no slice leaders. */
   get isPossible(): boolean {
-    return this.#scope.memberCount > DIRECT_MEMBERS;
+    const { members, scope, timers } = this.#parts;
+    return members.count > MEMBERS_MIN && scope.memberCount > DIRECT_MEMBERS && timers.nowMs - this.#failedMs > CALM_MS;
   }
 
   get isUnderWay(): boolean {
-    const releasingMs = this.#timers.nowMs - this.#announcedMs - HELD_MS;
-    return releasingMs < RELEASE_MS.usual || (releasingMs < RELEASE_MS.most && this.#timers.isOverloaded);
+    const { timers } = this.#parts;
+    const releasingMs = timers.nowMs - this.#announcedMs - HELD_MS;
+    return releasingMs < RELEASE_MS.usual || (releasingMs < RELEASE_MS.most && timers.isOverloaded);
   }
 
   /**
@@ -64,31 +72,39 @@ export class MassStart {
    * and the probes and repetitions would keep the iterations long.
    */
   get unreadMs(): number {
-    return this.isUnderWay ? Math.floor(4 * this.#host.lagMs) : 0;
+    return this.isUnderWay ? Math.floor(4 * this.#parts.host.lagMs) : 0;
+  }
+
+  /** How long an answer may take, ms; 0 without a mass start. */
+  get roundTripMs(): number {
+    return 3 * this.unreadMs;
   }
 
   /** The earliest time at which the mass start may be over. */
   get endMs(): number {
-    return Math.max(this.#announcedMs + HELD_MS, this.#timers.nowMs) + RELEASE_MS.usual;
+    return Math.max(this.#announcedMs + HELD_MS, this.#parts.timers.nowMs) + RELEASE_MS.usual;
   }
 
-  /** True when leaders may be holding changes of the map with this id, or with undefined, of the member list. */
-  explains(mapId: number | undefined): boolean {
-    return this.isUnderWay && (mapId === undefined || this.#maps?.has(mapId) === true);
-  }
-
-  /** Counts announcements. For first records in a map that we have, pass its id. */
-  note(count = 1, mapId?: number): void {
-    const { nowMs, isOverloaded } = this.#timers;
+  /** Counts announcements. */
+  note(count: number): void {
+    if (count === 0 || !this.isPossible) return;
+    const { nowMs, isOverloaded, overloadedForMs } = this.#parts.timers;
     const { isUnderWay } = this;
     this.#announcements.note(nowMs, count);
     if (isOverloaded) this.#overloadedMs = nowMs;
-    if (!isUnderWay) this.#maps = undefined;
-    const goesOn = isUnderWay ? nowMs - this.#overloadedMs < CALM_MS : isOverloaded && this.isPossible;
-    if (goesOn && this.#announcements.isMany(nowMs, 0, isUnderWay ? ANNOUNCEMENTS.further : ANNOUNCEMENTS.first))
+    const holds = isUnderWay ? nowMs - this.#overloadedMs < CALM_MS : overloadedForMs >= LASTING_MS;
+    if (holds && this.#announcements.isMany(nowMs, 0, isUnderWay ? ANNOUNCEMENTS.further : ANNOUNCEMENTS.first))
       this.#announcedMs = nowMs;
-    if (mapId === undefined || !this.isUnderWay) return;
-    this.#maps ??= new Set();
-    this.#maps.add(mapId);
+  }
+
+  /** Our leader has sent a batch, so there is a mass start, although we may have CPU to spare. */
+  noteBatch(): void {
+    if (this.isPossible) this.#announcedMs = this.#parts.timers.nowMs;
+  }
+
+  /** Ends the mass start, because a mass failure needs prompt repairs. */
+  noteMassFailure(): void {
+    this.#announcedMs = LONG_AGO_MS;
+    this.#failedMs = this.#parts.timers.nowMs;
   }
 }

@@ -1,4 +1,5 @@
 import { bytesOf } from '../../../../core/util/bytes.ts';
+import { SERVICES_MAP } from '../../../../core/wire/map-notes.ts';
 import { type ResolvedMapOptions, resolveMapOptions } from '../../map-options.ts';
 import { MessageReader, MessageWriter } from '../../reconcile/codec.ts';
 import { checkLimits } from '../../store/limits.ts';
@@ -10,8 +11,6 @@ import { isReachable, type Peer } from './peers.ts';
 export const DIRECTORY = 'hearsay.maps.2';
 /** The names that a program cannot open. The second is the directory of release 0.4.0. */
 export const RESERVED_MAPS: readonly string[] = [DIRECTORY, 'hearsay.maps'];
-/** Name of the map that contains the registry's data. */
-export const SERVICES_MAP = 'hearsay.services';
 /** Maximum number of maps that one member has open. */
 export const MAPS_MAX = 10_000;
 /** The gossip interval equals that of the built-in maps, so that the first records of both share a packet. */

@@ -47,6 +47,8 @@ export interface SpreaderOptions {
   readonly gossipMs: number;
   readonly fanout: number;
   readonly packetBytes: number;
+  /** True for the registry's map, whose first records slice leaders hold in a mass start. */
+  readonly isRegistry?: boolean;
 }
 
 interface SpreaderPort extends PushPort {
@@ -333,7 +335,8 @@ export class Spreader {
 
   /** Gossip would overtake the leaders' batches, and bring each member such a record several times. */
   #isHeldByLeaders(entry: StateEntry): boolean {
-    return entry.sequence === 1 && this.#port.massStart.isUnderWay && !isSentByName(entry, this.#options.packetBytes);
+    const { isRegistry = false, packetBytes } = this.#options;
+    return isRegistry && this.#port.massStart.isUnderWay && entry.sequence === 1 && !isSentByName(entry, packetBytes);
   }
 
   #addGossip(slot: number, isOurs: boolean): void {
