@@ -4,7 +4,8 @@ import { existsSync } from 'node:fs';
 import { join, sep } from 'node:path';
 import type { Plugin } from 'esbuild';
 import { LAST_RELEASE, ROOT } from '../release/build.ts';
-import { kindsOf, loadTrials, readSweep } from './trials.ts';
+import type * as MassStart from './mass-start.ts';
+import { kindsOf, loadModule, loadTrials, readSweep } from './trials.ts';
 
 const sweep = readSweep();
 
@@ -29,7 +30,7 @@ function choosing(file: string, name: string, body: string, form: 'class' | 'fun
   };
 }
 
-const trials = await loadTrials(ROOT, [
+const plugins = [
   choosing(
     'lab/sim/node/engine-maker.ts',
     'EngineMaker',
@@ -86,13 +87,15 @@ const trials = await loadTrials(ROOT, [
         ),
       ]
     : []),
-]);
+];
+const { runMassStartTrial } = await loadModule<typeof MassStart>(join(ROOT, 'scripts/sim/mass-start.ts'), plugins);
+const trials = { ...(await loadTrials(ROOT, plugins)), starts: runMassStartTrial };
 // Older members need gossip, which exceeds the limits of `changes`. Those before the last release flap in the partial
 // partitions of `detector`. They also lack what `messages` and `starved` check. `overload` and `splits` preload the
-// tables, which needs kernels of one release.
-const UNMIXED = ['changes', 'detector', 'messages', 'overload', 'splits', 'starved'];
+// tables, which needs kernels of one release. `starts` is known to hold only with the last release.
+const UNMIXED = ['changes', 'detector', 'messages', 'overload', 'splits', 'starts', 'starved'];
 const isMixed = (kind: string): boolean =>
-  !UNMIXED.includes(kind) || (kind === 'detector' && sweep.base.includes(LAST_RELEASE));
+  !UNMIXED.includes(kind) || (['detector', 'starts'].includes(kind) && sweep.base.includes(LAST_RELEASE));
 for (const kind of kindsOf(trials, sweep).filter(isMixed)) {
   let failed = 0;
   for (const seed of sweep.seeds) {

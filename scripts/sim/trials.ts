@@ -11,7 +11,6 @@ import { ROOT } from '../release/build.ts';
 import { linkGroups } from '../release/layout.ts';
 
 type Trials = typeof TRIALS;
-type Kind = keyof Trials;
 
 export interface Sweep {
   /** The folder with the sources of the commit that was named. */
@@ -38,22 +37,26 @@ export function readSweep(): Sweep {
 }
 
 /** The selected kinds. */
-export function kindsOf(trials: Trials, { kinds }: Sweep): Kind[] {
+export function kindsOf<Kind extends string>(trials: Record<Kind, unknown>, { kinds }: Sweep): Kind[] {
   const all = Object.keys(trials) as Kind[];
   const unknown = kinds?.find((kind) => !(kind in trials));
   if (unknown !== undefined) stop(`--only: expected some of ${all.join(', ')}, got ${unknown}`);
   return all.filter((kind) => kinds?.includes(kind) ?? true);
 }
 
-/** The trials must run with the backend `js`, because the addon belongs to one commit. */
 export async function loadTrials(tree: string, plugins: Plugin[] = []): Promise<Trials> {
+  return (await loadModule<{ TRIALS: Trials }>(join(tree, 'src/cli/swarm-worker.ts'), plugins)).TRIALS;
+}
+
+/** The trials must run with the backend `js`, because the addon belongs to one commit. */
+export async function loadModule<Module>(file: string, plugins: Plugin[]): Promise<Module> {
   const folder = mkdtempSync(join(tmpdir(), 'hearsay-trials-'));
   process.env['HEARSAY_BACKEND'] = 'js';
   try {
     const outfile = join(folder, 'trials.mjs');
-    const entryPoints = [join(tree, 'src/cli/swarm-worker.ts')];
+    const entryPoints = [file];
     await build({ entryPoints, outfile, plugins, bundle: true, platform: 'node', format: 'esm', logLevel: 'error' });
-    return ((await import(pathToFileURL(outfile).href)) as { TRIALS: Trials }).TRIALS;
+    return (await import(pathToFileURL(outfile).href)) as Module;
   } finally {
     rmSync(folder, { recursive: true });
   }

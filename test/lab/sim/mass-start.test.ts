@@ -1,0 +1,187 @@
+// @module-tag long
+import { describe, expect, it, vi } from 'vitest';
+import { Fleet, SERVICE } from '../../../scripts/sim/mass-start.ts';
+import { Timers } from '../../../src/core/protocol/base/timers.ts';
+import { HeldStarts } from '../../../src/core/protocol/fast/held-starts.ts';
+import { MassStart } from '../../../src/core/protocol/table/mass-start.ts';
+import { STATUS } from '../../../src/core/wire/constants.ts';
+import { SWEEP, sweep } from '../../helpers/sweep.ts';
+
+const MEMBERS = 64;
+const SCARCE_CORES = 0.04;
+const AMPLE_CORES = 100;
+/** A leader holds an announcement for at least this long, ms. */
+const HELD_MS_MIN = 400;
+const SEEDS = sweep([1], [1, 2, 3, 4, 5, 6]);
+const ENDS = [
+  ['crashes', true],
+  ['falls silent', false],
+] as const;
+
+const names = (from: number, to: number): string[] => Array.from({ length: to - from }, (_, i) => `n${from + i}`);
+
+const formed = (seed: number): Fleet =>
+  new Fleet({ seed, members: MEMBERS, zones: 0, cores: SCARCE_CORES }).form('acquainted');
+
+const untilDead = ({ sim }: Fleet, name: string): Promise<number> =>
+  sim.untilAsync(() => sim.up.every(({ engine }) => engine.member(name)?.status === STATUS.dead), 60_000);
+
+/** Watches what the leaders hold from now on. */
+function watchLeaders() {
+  const updates = vi.spyOn(HeldStarts.prototype, 'holdUpdate').mockClear();
+  const records = vi.spyOn(HeldStarts.prototype, 'holdRecords').mockClear();
+  return {
+    count: () => updates.mock.calls.length + records.mock.calls.length,
+    holdsUpdateOf: (name: string) => updates.mock.calls.some(([, , message]) => Buffer.from(message).includes(name)),
+  };
+}
+
+/**
+ * The members n0 to n15 have an instance, and n16 to n55 register under overload. When the leaders begin to hold their
+ * announcements, the overload ends. So any delay that follows comes from the leaders, and not from the CPU.
+ */
+async function inMassStart(seed: number) {
+  const fleet = formed(seed);
+  const { sim } = fleet;
+  const own = await fleet.registryOf('n1').register({ name: 'old', port: 1 });
+  await fleet.register(names(0, 16));
+  await fleet.untilAllListAll();
+  await sim.runAsync(3000);
+  const established = [...fleet.registries];
+  const leaders = watchLeaders();
+  const cpu = sim.shareCpu(SCARCE_CORES / 4);
+  await sim.runAsync(1000);
+  await fleet.register(names(16, 56));
+  await sim.untilAsync(() => leaders.count() > 0, 20_000);
+  cpu.cores = AMPLE_CORES;
+  await sim.runAsync(100);
+  const untilEstablished = (holds: Parameters<Fleet['everywhere']>[0]): Promise<number> =>
+    sim.untilAsync(() => established.every(([name, registry]) => holds(registry, name)), 20_000);
+  return { fleet, sim, own, leaders, untilEstablished };
+}
+
+describe.for(SEEDS)('a mass start (seed %i)', SWEEP, (seed) => {
+  it('ends with all listing all when members start in turn', async () => {
+    const leaders = watchLeaders();
+    const fleet = new Fleet({ seed, members: 80, zones: 0, cores: 2 * SCARCE_CORES });
+    await fleet.startInTurn(16);
+    await fleet.untilAllListAll();
+    expect(leaders.count()).toBeGreaterThan(0);
+    expect(fleet.falseDeaths).toEqual([]);
+  });
+
+  it('ends with all listing all when a tenth of the packets are lost', async () => {
+    const leaders = watchLeaders();
+    const fleet = formed(seed);
+    fleet.sim.network.options.loss = 0.1;
+    fleet.shareCpu();
+    await fleet.register();
+    await fleet.untilAllListAll();
+    expect(leaders.count()).toBeGreaterThan(0);
+    expect(fleet.falseDeaths).toEqual([]);
+  });
+
+  // registry-4
+  it('ends with all listing all when a partition cuts off the batches and heals', async () => {
+    const { fleet, sim } = await inMassStart(seed);
+    const heal = sim.partition(names(40, MEMBERS));
+    await fleet.register(names(56, MEMBERS));
+    await sim.runAsync(15_000);
+    expect(fleet.registryOf('n0').instances(SERVICE)).toHaveLength(40);
+    heal();
+    await fleet.untilAllListAll();
+    await sim.untilAsync(() => sim.isConverged(), 10_000);
+  });
+
+  it.for(['a registration', 'a deregistration', 'a metadata change'])(
+    'does not hold %s of an established member',
+    async (change) => {
+      const { fleet, sim, own, untilEstablished } = await inMassStart(seed);
+      const fromMs = sim.nowMs;
+      await fleet.registryOf('n60').register({ name: 'first', port: 1 });
+      if (change === 'a registration') {
+        await fleet.registryOf('n1').register({ name: 'new', port: 1 });
+        await untilEstablished((registry) => registry.instances('new').length === 1);
+      } else if (change === 'a deregistration') {
+        void own.close();
+        await untilEstablished((registry) => registry.instances('old').length === 0);
+      } else {
+        void sim.cluster('n1').setTags({ role: 'db' });
+        await untilEstablished((_, name) => sim.cluster(name).member('n1')?.tags.role === 'db');
+      }
+      expect(sim.nowMs - fromMs).toBeLessThan(HELD_MS_MIN);
+      // The change has overtaken the record of n60, which is held.
+      expect(names(0, 16).filter((name) => fleet.registryOf(name).instances('first').length === 0)).not.toEqual([]);
+    },
+  );
+
+  it.for(ENDS)('after the overload, detects as fast as otherwise that a member %s', async ([, closeSockets]) => {
+    const untilAllKnow = async (isEnded: boolean): Promise<number> => {
+      const { fleet } = await inMassStart(seed);
+      if (isEnded) vi.spyOn(MassStart.prototype, 'isUnderWay', 'get').mockReturnValue(false);
+      fleet.crash('n7', closeSockets);
+      return untilDead(fleet, 'n7');
+    };
+    const [batchedMs, plainMs] = [await untilAllKnow(false), await untilAllKnow(true)];
+    expect(batchedMs).toBeLessThanOrEqual(plainMs + 100);
+  });
+
+  it.for(ENDS)('under overload, detects as fast as without batches that a member %s', async ([, closeSockets]) => {
+    const untilAllKnow = async (): Promise<number> => {
+      const fleet = formed(seed);
+      const { sim } = fleet;
+      fleet.shareCpu();
+      await fleet.register();
+      await sim.runAsync(1500);
+      fleet.crash('n7', closeSockets);
+      const tookMs = await untilDead(fleet, 'n7');
+      expect(fleet.falseDeaths).toEqual([]);
+      return tookMs;
+    };
+    const leaders = watchLeaders();
+    const batchedMs = await untilAllKnow();
+    expect(leaders.count()).toBeGreaterThan(0);
+    vi.spyOn(MassStart.prototype, 'note').mockImplementation(() => {});
+    const plainMs = await untilAllKnow();
+    expect(batchedMs).toBeLessThan(1.25 * plainMs);
+  });
+
+  it.for(ENDS)('leaves nobody listing a member that %s while its join is held', async ([, closeSockets]) => {
+    const { fleet, sim, leaders } = await inMassStart(seed);
+    const { name } = fleet.join(1000);
+    await sim.untilAsync(() => leaders.holdsUpdateOf(name), 1000);
+    const listing = (): string[] =>
+      sim.up.flatMap((node) => (node.engine.member(name)?.status <= STATUS.suspect ? [node.name] : []));
+    expect(listing()).toContain('n0');
+    expect(listing().length).toBeLessThan(MEMBERS / 2);
+    fleet.crash(name, closeSockets);
+    await fleet.register(names(56, MEMBERS));
+    await sim.runAsync(10_000);
+    expect(listing()).toEqual([]);
+    await sim.runAsync(10_000);
+    expect(listing()).toEqual([]);
+    expect(fleet.falseDeaths).toEqual([]);
+  });
+});
+
+it('without overload, nothing is held when all register at once', async () => {
+  const leaders = watchLeaders();
+  const fleet = formed(1);
+  await fleet.register();
+  expect(await fleet.untilAllListAll()).toBeLessThan(HELD_MS_MIN);
+  expect(leaders.count()).toBe(0);
+});
+
+it('under overload, a lone registration is not held', async () => {
+  const fleet = formed(1);
+  const { sim } = fleet;
+  await fleet.register(names(0, MEMBERS - 1));
+  await fleet.untilAllListAll();
+  await sim.runAsync(5000);
+  const leaders = watchLeaders();
+  const overloaded = vi.spyOn(Timers.prototype, 'isOverloaded', 'get').mockReturnValue(true);
+  await fleet.register([`n${MEMBERS - 1}`]);
+  expect(await fleet.untilAllListAll()).toBeLessThan(HELD_MS_MIN);
+  expect(overloaded).toHaveBeenCalled();
+  expect(leaders.count()).toBe(0);
+});
