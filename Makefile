@@ -210,6 +210,9 @@ watchers: build ## An agent with 2,000 blocking queries under unrelated writes: 
 detection: build ## Failure detection from 5 to 10,000 members, beside the simulator and memberlist (30 minutes; needs Go)
 	@$(NODE_TS) bench/fast/detection.ts $(ARGS)
 
+forming: build ## 250 to 1,000 members start at once and form a cluster, beside memberlist (4 minutes; needs Go)
+	@$(NODE_TS) bench/services/forming.ts $(ARGS)
+
 fast: build ## The fast profile in simulation: targets, ablation, faults (ARGS="--nodes 1000 --part targets")
 	@node bench/fast/experiments.mjs $(ARGS)
 

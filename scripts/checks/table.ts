@@ -157,6 +157,7 @@ function figures(): Check[] {
     figure('socket-io', 'alone', [...MESSAGES, 'src/extensions/socket-io']),
     figure('bench', 'alone', [...MEMBERSHIP, ...MAPS, 'src/cluster', 'src/core/transport'], '', 'program'),
     figure('detection', 'alone', [...MEMBERSHIP, 'src/lab/loadtest', 'src/core/transport'], '--runs 3'),
+    figure('forming', 'alone', [...MEMBERSHIP, 'src/cluster', 'src/core/transport']),
     figure('map-speed', 'alone', MAPS),
     figure('discovery-speed', 'alone', [...MAPS, 'src/agent']),
     figure('pubsub', 'alone', MESSAGES),

@@ -95,14 +95,20 @@ func main() {
 	nodes := flag.Int("nodes", 100, "members")
 	kill := flag.Int("kill", 1, "members that stop at once")
 	profile := flag.String("profile", "lan", "lan or local")
-	limit := flag.Duration("limit", 60*time.Second, "longest wait for verdicts")
+	limit := flag.Duration("limit", 60*time.Second, "longest wait for verdicts, or with -form, for the cluster")
 	settle := flag.Duration("settle", 5*time.Second, "rest before and after")
+	sequences := flag.Int("form", 0, "only measure how the cluster forms, with this many starts at a time")
 	flag.Parse()
 
 	all := &verdicts{killed: map[string]bool{}, first: map[string]float64{}, accused: map[string]bool{}}
+	if *sequences > 0 {
+		form(*nodes, *sequences, *profile, *limit, all)
+		return
+	}
 	members := make([]*member, *nodes)
 	for i := range members {
-		made, err := start(i, *profile, all)
+		// As in the load test of hearsay: LZW of states for hundreds of members on a few processors would be all that is measured.
+		made, err := start(i, *profile, false, all)
 		if err != nil {
 			fmt.Fprintf(os.Stderr, "member %d: %v\n", i, err)
 			os.Exit(1)
@@ -174,7 +180,7 @@ func main() {
 	os.Exit(0)
 }
 
-func start(i int, profile string, all *verdicts) (*member, error) {
+func start(i int, profile string, compresses bool, all *verdicts) (*member, error) {
 	ip := net.IPv4(127, byte(100+i>>16), byte(i>>8), byte(1+i&127)).String()
 	if i&128 != 0 {
 		ip = net.IPv4(127, byte(110+i>>16), byte(i>>8), byte(1+i&127)).String()
@@ -194,8 +200,7 @@ func start(i int, profile string, all *verdicts) (*member, error) {
 	config.AdvertiseAddr = ip
 	config.Transport, config.Logger = made.transport, quiet
 	config.Events = listener{made, all}
-	// As in the load test of hearsay: LZW of states for hundreds of members on a few processors would be all that is measured.
-	config.EnableCompression = false
+	config.EnableCompression = compresses
 	made.list, err = memberlist.Create(config)
 	return made, err
 }
