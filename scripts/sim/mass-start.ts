@@ -118,9 +118,9 @@ export async function runMassStartTrial(seed: number): Promise<{ readonly proble
   const hasZones = seed % 4 < 2;
   const fleet = new Fleet({
     seed,
-    members: hasZones ? 120 : 80,
+    members: 240,
     zones: hasZones ? 3 : 0,
-    cores: hasZones ? 0.1 : 0.06,
+    cores: 0.15,
     loss: seed % 3 === 0 ? 0.02 : 0,
   });
   try {

@@ -76,6 +76,7 @@ export class Maps implements Layer {
   run(command: MapCommand): void {
     if (command.kind === 'open') {
       this.#isOpen = true;
+      this.#port.massStart.expect();
       this.#reportSent(command.id, true);
     } else if (command.kind === 'checksum') this.#setChecksum(command.mapId, command.checksum);
     else if (command.to === '') this.#port.sendOnSlices(withHops(command.bytes, HOPS.first), command.bytes);

@@ -7,8 +7,9 @@ import { MassStart } from '../../../src/core/protocol/table/mass-start.ts';
 import { STATUS } from '../../../src/core/wire/constants.ts';
 import { SWEEP, sweep } from '../../helpers/sweep.ts';
 
-const MEMBERS = 64;
-const SCARCE_CORES = 0.04;
+/** A mass start needs more than 200. */
+const MEMBERS = 208;
+const SCARCE_CORES = 0.1;
 const AMPLE_CORES = 100;
 /** A leader holds an announcement for at least this long, ms. */
 const HELD_MS_MIN = 400;
@@ -36,8 +37,15 @@ function watchLeaders() {
   };
 }
 
+/** Makes the CPU too slow even for idle members, and waits until that overload counts as lasting. */
+async function overload({ sim }: Fleet) {
+  const cpu = sim.shareCpu(SCARCE_CORES / 4);
+  await sim.runAsync(4000);
+  return cpu;
+}
+
 /**
- * The members n0 to n15 have an instance, and n16 to n55 register under overload. When the leaders begin to hold their
+ * The members n0 to n15 have an instance, and n16 to n199 register under overload. When the leaders begin to hold their
  * announcements, the overload ends. So any delay that follows comes from the leaders, and not from the CPU.
  */
 async function inMassStart(seed: number) {
@@ -49,9 +57,8 @@ async function inMassStart(seed: number) {
   await sim.runAsync(3000);
   const established = [...fleet.registries];
   const leaders = watchLeaders();
-  const cpu = sim.shareCpu(SCARCE_CORES / 4);
-  await sim.runAsync(1000);
-  await fleet.register(names(16, 56));
+  const cpu = await overload(fleet);
+  await fleet.register(names(16, 200));
   await sim.untilAsync(() => leaders.count() > 0, 20_000);
   cpu.cores = AMPLE_CORES;
   await sim.runAsync(100);
@@ -63,7 +70,7 @@ async function inMassStart(seed: number) {
 describe.for(SEEDS)('a mass start (seed %i)', SWEEP, (seed) => {
   it('ends with all listing all when members start in turn', async () => {
     const leaders = watchLeaders();
-    const fleet = new Fleet({ seed, members: 80, zones: 0, cores: 2 * SCARCE_CORES });
+    const fleet = new Fleet({ seed, members: 280, zones: 0, cores: 2 * SCARCE_CORES });
     await fleet.startInTurn(16);
     await fleet.untilAllListAll();
     expect(leaders.count()).toBeGreaterThan(0);
@@ -84,10 +91,10 @@ describe.for(SEEDS)('a mass start (seed %i)', SWEEP, (seed) => {
   // registry-4
   it('ends with all listing all when a partition cuts off the batches and heals', async () => {
     const { fleet, sim } = await inMassStart(seed);
-    const heal = sim.partition(names(40, MEMBERS));
-    await fleet.register(names(56, MEMBERS));
+    const heal = sim.partition(names(140, MEMBERS));
+    await fleet.register(names(200, MEMBERS));
     await sim.runAsync(15_000);
-    expect(fleet.registryOf('n0').instances(SERVICE)).toHaveLength(40);
+    expect(fleet.registryOf('n0').instances(SERVICE)).toHaveLength(140);
     heal();
     await fleet.untilAllListAll();
     await sim.untilAsync(() => sim.isConverged(), 10_000);
@@ -98,7 +105,7 @@ describe.for(SEEDS)('a mass start (seed %i)', SWEEP, (seed) => {
     async (change) => {
       const { fleet, sim, own, untilEstablished } = await inMassStart(seed);
       const fromMs = sim.nowMs;
-      await fleet.registryOf('n60').register({ name: 'first', port: 1 });
+      await fleet.registryOf('n204').register({ name: 'first', port: 1 });
       if (change === 'a registration') {
         await fleet.registryOf('n1').register({ name: 'new', port: 1 });
         await untilEstablished((registry) => registry.instances('new').length === 1);
@@ -110,7 +117,7 @@ describe.for(SEEDS)('a mass start (seed %i)', SWEEP, (seed) => {
         await untilEstablished((_, name) => sim.cluster(name).member('n1')?.tags.role === 'db');
       }
       expect(sim.nowMs - fromMs).toBeLessThan(HELD_MS_MIN);
-      // The change has overtaken the record of n60, which is held.
+      // The change has overtaken the record of n204, which is held.
       expect(names(0, 16).filter((name) => fleet.registryOf(name).instances('first').length === 0)).not.toEqual([]);
     },
   );
@@ -124,6 +131,19 @@ describe.for(SEEDS)('a mass start (seed %i)', SWEEP, (seed) => {
     };
     const [batchedMs, plainMs] = [await untilAllKnow(false), await untilAllKnow(true)];
     expect(batchedMs).toBeLessThanOrEqual(plainMs + 100);
+  });
+
+  it('after the overload, detects as fast as otherwise that a newcomer falls silent', async () => {
+    const untilUnlisted = async (isEnded: boolean): Promise<number> => {
+      const { fleet, sim } = await inMassStart(seed);
+      if (isEnded) vi.spyOn(MassStart.prototype, 'isUnderWay', 'get').mockReturnValue(false);
+      const { name } = fleet.join(1000);
+      await sim.runAsync(20);
+      fleet.crash(name, false);
+      return sim.untilAsync(() => !sim.up.some(({ engine }) => engine.member(name)?.status <= STATUS.suspect), 30_000);
+    };
+    const [batchedMs, plainMs] = [await untilUnlisted(false), await untilUnlisted(true)];
+    expect(batchedMs).toBeLessThan(plainMs + 1000);
   });
 
   it.for(ENDS)('under overload, detects as fast as without batches that a member %s', async ([, closeSockets]) => {
@@ -155,7 +175,7 @@ describe.for(SEEDS)('a mass start (seed %i)', SWEEP, (seed) => {
     expect(listing()).toContain('n0');
     expect(listing().length).toBeLessThan(MEMBERS / 2);
     fleet.crash(name, closeSockets);
-    await fleet.register(names(56, MEMBERS));
+    await fleet.register(names(200, MEMBERS));
     await sim.runAsync(10_000);
     expect(listing()).toEqual([]);
     await sim.runAsync(10_000);
@@ -184,4 +204,16 @@ it('under overload, a lone registration is not held', async () => {
   expect(await fleet.untilAllListAll()).toBeLessThan(HELD_MS_MIN);
   expect(overloaded).toHaveBeenCalled();
   expect(leaders.count()).toBe(0);
+});
+
+it('a round-robin probe ends in order when its wait grows with the lag, and its timers are late', async () => {
+  const { sim } = new Fleet({ seed: 1, members: 4, zones: 0, cores: 1 }).form('acquainted');
+  let roundTripMs = 0;
+  vi.spyOn(MassStart.prototype, 'roundTripMs', 'get').mockImplementation(() => (roundTripMs += 10));
+  sim.partition(['n0']);
+  for (let ms = 0; ms < 120_000; ms += 100) {
+    sim.pause('n0', 99);
+    sim.run(100);
+  }
+  expect(sim.cluster('n0').members()).toHaveLength(1);
 });

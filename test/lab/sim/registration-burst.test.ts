@@ -4,7 +4,7 @@ import { Fleet } from '../../../scripts/sim/mass-start.ts';
 import { sum } from '../../helpers/simulations.ts';
 import { SWEEP, sweep } from '../../helpers/sweep.ts';
 
-const MEMBERS = 150;
+const MEMBERS = 240;
 /** Each member has to get each instance. */
 const DELIVERIES = MEMBERS * MEMBERS;
 

@@ -136,7 +136,8 @@ export class RingProbe extends Ping<ProbeParts> {
    */
   #waitsForPause(nowMs: number, lateMs: number): boolean {
     const { context } = this.port;
-    const leftMs = probePauseMs(context, this.slot, this.#owesHeartbeat) - this.#waitedMs;
+    const owesHeartbeat = this.#owesHeartbeat && !this.#ring.hasHeartbeats(nowMs, this);
+    const leftMs = probePauseMs(context, this.slot, owesHeartbeat) - this.#waitedMs;
     if (leftMs <= 0) return false;
     if (this.stage === 'direct') this.#take('overload');
     else {
@@ -342,7 +343,7 @@ export class RingProbe extends Ping<ProbeParts> {
 
   /** Pings the member over a stream. A living member answers there even if its UDP is blocked or its socket is full. */
   #askByStream(nowMs: number, onSilence?: () => void): void {
-    const { config, farthest, reachability, stats, timers } = this.port.context;
+    const { config, farthest, massStart, reachability, stats, timers } = this.port.context;
     if (config.disableTcpPings) return;
     const report = (isAnswered: boolean): void => {
       if (!this.isCurrent() || this.#isAcked) return;
@@ -357,7 +358,8 @@ export class RingProbe extends Ping<ProbeParts> {
       this.#takeUnlessEnded('ack');
       this.#ring.onStreamAck(timers.nowMs, this);
     };
-    if (!this.#poll?.probeHost(report)) this.viaStream(nowMs + streamPingMs(farthest.allowanceMs(this.slot)), report);
+    const waitMs = streamPingMs(farthest.allowanceMs(this.slot)) + massStart.unreadMs;
+    if (!this.#poll?.probeHost(report)) this.viaStream(nowMs + waitMs, report);
   }
 
   #onStreamSilence(): void {

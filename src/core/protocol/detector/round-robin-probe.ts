@@ -107,7 +107,7 @@ export class RoundRobinProbe extends Ping<ProbeParts> {
         this.#finish(nowMs, false);
         return;
       }
-      if (this.#waitsForPause(nowMs)) return;
+      if (this.#waitsForPause(nowMs, lateMs)) return;
     } else if (this.#waitedMs > 0) {
       this.#take('outdated');
       stats.probesMoot++;
@@ -128,12 +128,13 @@ export class RoundRobinProbe extends Ping<ProbeParts> {
    * Spends the allowance for the member's pauses before anybody else is asked, as a ring probe does. The probe must go on
    * afterwards, because a node that is cut off suspects members only through round-robin probes.
    */
-  #waitsForPause(nowMs: number): boolean {
+  #waitsForPause(nowMs: number, lateMs: number): boolean {
     const leftMs = probePauseMs(this.port.context, this.slot, false) - this.#waitedMs;
     if (leftMs <= 0) return false;
     this.#waitedMs += leftMs;
     this.stepAt(nowMs + leftMs);
-    this.endAt(this.endMs + leftMs);
+    // The end must stay as far behind the step as it was.
+    this.endAt(this.endMs + lateMs + leftMs);
     return true;
   }
 

@@ -10,7 +10,7 @@ export const HELD_MS = 1000;
 const RELEASE_MS = { usual: 1000, most: 20_000 } as const;
 /** The work of a start grows with the square of the members. Up to this many, batches would cost more time than it. */
 const MEMBERS_MIN = 200;
-/** An overload must have lasted this long, ms. A single pause of the process is none. */
+/** Nothing is held before an overload has lasted this long, ms. A single pause of the process is none. */
 const LASTING_MS = 2000;
 /** The recent announcements with which a mass start begins, and those with which it goes on. */
 const ANNOUNCEMENTS = { first: 16, further: 3 } as const;
@@ -50,6 +50,9 @@ export class MassStart implements MassStartView {
   #announcedMs = LONG_AGO_MS;
   #overloadedMs = LONG_AGO_MS;
   #failedMs = LONG_AGO_MS;
+  /** When there last was a sign that a mass start may be coming. */
+  #expectedMs = LONG_AGO_MS;
+  #hasLasted = false;
 
   constructor(parts: MassStartParts) {
     this.#parts = parts;
@@ -62,6 +65,7 @@ export class MassStart implements MassStartView {
 
   get isUnderWay(): boolean {
     const { timers } = this.#parts;
+    if (!this.#hasLasted && timers.overloadedForMs < LASTING_MS) return false;
     const releasingMs = timers.nowMs - this.#announcedMs - HELD_MS;
     return releasingMs < RELEASE_MS.usual || (releasingMs < RELEASE_MS.most && timers.isOverloaded);
   }
@@ -69,10 +73,13 @@ export class MassStart implements MassStartView {
   /**
    * How long a packet may lie unread in a socket, ms; 0 without a mass start. That is an iteration of the event loop,
    * which takes about four times the average lateness of timers. A timeout that is shorter expires in every iteration,
-   * and the probes and repetitions would keep the iterations long.
+   * and the probes and repetitions would keep the iterations long. This cannot wait until the mass start is certain,
+   * because the announcements that would show it lie unread too.
    */
   get unreadMs(): number {
-    return this.isUnderWay ? Math.floor(4 * this.#parts.host.lagMs) : 0;
+    const { host, timers } = this.#parts;
+    const isLikely = timers.nowMs - this.#expectedMs < CALM_MS && timers.isOverloaded && this.isPossible;
+    return isLikely || this.isUnderWay ? Math.floor(4 * host.lagMs) : 0;
   }
 
   /** How long an answer may take, ms; 0 without a mass start. */
@@ -88,18 +95,26 @@ export class MassStart implements MassStartView {
   /** Counts announcements. */
   note(count: number): void {
     if (count === 0 || !this.isPossible) return;
-    const { nowMs, isOverloaded, overloadedForMs } = this.#parts.timers;
+    const { nowMs, isOverloaded } = this.#parts.timers;
     const { isUnderWay } = this;
+    this.#hasLasted = isUnderWay;
     this.#announcements.note(nowMs, count);
     if (isOverloaded) this.#overloadedMs = nowMs;
-    const holds = isUnderWay ? nowMs - this.#overloadedMs < CALM_MS : overloadedForMs >= LASTING_MS;
-    if (holds && this.#announcements.isMany(nowMs, 0, isUnderWay ? ANNOUNCEMENTS.further : ANNOUNCEMENTS.first))
-      this.#announcedMs = nowMs;
+    if (!this.#announcements.isMany(nowMs, 0, isUnderWay ? ANNOUNCEMENTS.further : ANNOUNCEMENTS.first)) return;
+    this.expect();
+    if (isUnderWay ? nowMs - this.#overloadedMs < CALM_MS : isOverloaded) this.#announcedMs = nowMs;
+  }
+
+  /** Call this when we open our first map, because the other members may be doing the same. */
+  expect(): void {
+    this.#expectedMs = this.#parts.timers.nowMs;
   }
 
   /** Our leader has sent a batch, so there is a mass start, although we may have CPU to spare. */
   noteBatch(): void {
-    if (this.isPossible) this.#announcedMs = this.#parts.timers.nowMs;
+    if (!this.isPossible) return;
+    this.#announcedMs = this.#parts.timers.nowMs;
+    this.#hasLasted = true;
   }
 
   /** Ends the mass start, because a mass failure needs prompt repairs. */

@@ -2,7 +2,7 @@
 const ROUND_TRIP_MS_MAX = 5000;
 
 /**
- * What the engine has said with the latest message about a mass start (protocol §24.6). Slice leaders then hold the
+ * What the engine has said with the latest message about a mass start (protocol §24.13). Slice leaders then hold the
  * writers' first records, and an answer that does not come is late rather than lost.
  */
 export class MassStartHint {
