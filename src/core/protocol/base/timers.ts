@@ -153,7 +153,7 @@ export class Timers {
 
   /** The time from the first to the latest late timer of the present overload, ms; 0 when there is none. */
   get overloadedForMs(): number {
-    return this.isOverloaded ? this.#overloadedUntilMs - OVERLOAD.forMs - this.#overloadedSinceMs : 0;
+    return this.isOverloaded ? Math.max(0, this.#overloadedUntilMs - OVERLOAD.forMs - this.#overloadedSinceMs) : 0;
   }
 
   /** `lateMs` is the lateness of the timer that fires now. The overload goes on if that timer was due during it. */

@@ -16,6 +16,8 @@ const LASTING_MS = 2000;
 const ANNOUNCEMENTS = { first: 16, further: 3 } as const;
 /** Batching is meant to end the overload, so a mass start goes on for this long without any, ms. */
 const CALM_MS = 10_000;
+/** The overload that a mass start has caused may outlast its last announcement by this long, ms. */
+const AFTERMATH_MS = 60_000;
 
 type Change = { readonly kind: number; readonly flags: number };
 
@@ -59,8 +61,12 @@ export class MassStart implements MassStartView {
   }
 
   get isPossible(): boolean {
-    const { members, scope, timers } = this.#parts;
-    return members.count > MEMBERS_MIN && scope.memberCount > DIRECT_MEMBERS && timers.nowMs - this.#failedMs > CALM_MS;
+    const { members, scope } = this.#parts;
+    return members.count > MEMBERS_MIN && scope.memberCount > DIRECT_MEMBERS;
+  }
+
+  get #mayHold(): boolean {
+    return this.isPossible && this.#parts.timers.nowMs - this.#failedMs > CALM_MS;
   }
 
   get isUnderWay(): boolean {
@@ -78,7 +84,9 @@ export class MassStart implements MassStartView {
    */
   get unreadMs(): number {
     const { host, timers } = this.#parts;
-    const isLikely = timers.nowMs - this.#expectedMs < CALM_MS && timers.isOverloaded && this.isPossible;
+    const sinceMs = timers.nowMs - this.#expectedMs;
+    const isLikely =
+      sinceMs < AFTERMATH_MS && sinceMs - timers.overloadedForMs < CALM_MS && timers.isOverloaded && this.isPossible;
     return isLikely || this.isUnderWay ? Math.floor(4 * host.lagMs) : 0;
   }
 
@@ -102,7 +110,7 @@ export class MassStart implements MassStartView {
     if (isOverloaded) this.#overloadedMs = nowMs;
     if (!this.#announcements.isMany(nowMs, 0, isUnderWay ? ANNOUNCEMENTS.further : ANNOUNCEMENTS.first)) return;
     this.expect();
-    if (isUnderWay ? nowMs - this.#overloadedMs < CALM_MS : isOverloaded) this.#announcedMs = nowMs;
+    if (this.#mayHold && (isUnderWay ? nowMs - this.#overloadedMs < CALM_MS : isOverloaded)) this.#announcedMs = nowMs;
   }
 
   /** Call this when we open our first map, because the other members may be doing the same. */
@@ -112,12 +120,16 @@ export class MassStart implements MassStartView {
 
   /** Our leader has sent a batch, so there is a mass start, although we may have CPU to spare. */
   noteBatch(): void {
-    if (!this.isPossible) return;
+    this.expect();
+    if (!this.#mayHold) return;
     this.#announcedMs = this.#parts.timers.nowMs;
     this.#hasLasted = true;
   }
 
-  /** Ends the mass start, because a mass failure needs prompt repairs. */
+  /**
+   * Ends the batches, because a mass failure needs prompt repairs. Timeouts still follow the lag, or a few false deaths
+   * would cause thousands.
+   */
   noteMassFailure(): void {
     this.#announcedMs = LONG_AGO_MS;
     this.#failedMs = this.#parts.timers.nowMs;
