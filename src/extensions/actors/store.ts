@@ -52,7 +52,7 @@ export interface StoredAlarm {
   readonly failures: number;
   /**
    * When the alarm runs next. This is later than `at` if a run has failed, or if `at` was already past when the alarm
-   * was set. A store must keep it to the millisecond, because its last digits count the alarm's crashes.
+   * was set. Its milliseconds count the alarm's crashes. If a store keeps whole seconds, failures count as crashes.
    */
   readonly dueAt: number;
 }

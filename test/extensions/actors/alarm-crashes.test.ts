@@ -1,5 +1,6 @@
 // Alarms whose handlers run while their host crashes.
 import { describe, expect, test } from 'vitest';
+import { crashesOf, withCrashes } from '../../../src/extensions/actors/alarms/due-marks.ts';
 import { actors, memoryStore } from '../../../src/extensions/actors/index.ts';
 import { LONG } from '../../helpers/long.ts';
 import { keysTo, METHODS, ownStore, startAlarms } from './alarm-world.ts';
@@ -83,6 +84,37 @@ test.each([
 ])("with a program's own store, only the alarms that end their process are given up: %j", LONG, (options) =>
   expectOnlyPoisonGivenUp({ ...options, storeOf: ownStore }),
 );
+
+const inSeconds = (round) => () => ownStore((ms) => 1000 * round(ms / 1000));
+
+// Guarantee actor-9. Such a store keeps no count of crashes, so the other alarms see a second failure.
+test.each([Math.ceil, Math.floor])(
+  'a store of whole seconds contains an alarm that ends its process: %o',
+  LONG,
+  (round) => expectOnlyPoisonGivenUp({ workMs: 200, crashesMax: 5, attemptMax: 3, storeOf: inSeconds(round) }),
+);
+
+test('a whole second is no count of crashes, and no count is stored as one', () => {
+  for (let dueAt = 32_000; dueAt < 64_000; dueAt += 1000) {
+    const alarm = { at: 0, failures: 1, dueAt };
+    expect(crashesOf(alarm)).toBeUndefined();
+    for (let count = 0; count <= 8; count++) expect(crashesOf(withCrashes(alarm, count))).toBe(count);
+    expect(withCrashes({ at: dueAt, failures: 0, dueAt }, 0).dueAt).toBe(dueAt);
+  }
+});
+
+test('with a store of whole seconds, handlers that have thrown twice do not take turns', LONG, async () => {
+  const begunMs = [];
+  function alarm(_, { attempt }) {
+    if (attempt < 3) throw new Error('down');
+    begunMs.push(sim.nowMs);
+    return sleep(3500);
+  }
+  const { sim, sleep, setAll } = await startAlarms(1, { alarm, store: inSeconds(Math.ceil)() });
+  await setAll(keysTo(20), 0);
+  await sim.untilAsync(() => begunMs.length === 20, 60_000);
+  expect(begunMs.at(-1) - begunMs[0]).toBeLessThan(3000);
+});
 
 test('a handler that began alone is not blamed for a later one of other actors', LONG, async () => {
   const store = memoryStore();

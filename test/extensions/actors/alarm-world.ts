@@ -15,13 +15,13 @@ export const METHODS = {
 };
 
 /** A store that has a column for each field of an alarm that the first release with alarms knew, and refuses others. */
-export function ownStore() {
+export function ownStore(keep = (dueAt) => dueAt) {
   const store = memoryStore();
   const rowOf = (actor) => {
     if (!actor?.alarm) return actor;
     const { at, failures, dueAt, ...others } = actor.alarm;
     if (Reflect.ownKeys(others).length > 0) throw new Error('no such column');
-    return { ...actor, alarm: { at, failures, dueAt } };
+    return { ...actor, alarm: { at, failures, dueAt: keep(dueAt) } };
   };
   const commitActors = async (name, shard, token, changes) =>
     store.commitActors(name, shard, token, new Map(Array.from(changes, ([key, actor]) => [key, rowOf(actor)])));

@@ -43,7 +43,9 @@ export class AlarmAttempt {
     if (!hasAlarm(stored) || stored.alarm.dueAt > host.wallMs()) return { answer: NO_RESULT, state: stored };
     const { at, failures } = stored.alarm;
     const attempt = failures + 1;
-    const crashes = failures > 0 && host.definition.store ? crashesOf(stored.alarm) : 0;
+    const counted = failures > 0 && host.definition.store ? crashesOf(stored.alarm) : 0;
+    // Where the store keeps no count, any failure may have been a crash.
+    const crashes = counted ?? Math.min(failures, SUSPECT_CRASHES);
     const postponed = (dueAt: number, count: number): Effect => ({
       answer: NO_RESULT,
       state: moved(stored, count, dueAt, crashes),
@@ -120,7 +122,8 @@ export class AlarmAttempt {
     const { failures } = stored.alarm;
     // Neither number depends on `crashes`, so a count that was misread cannot lengthen the backoff.
     const blamed = failures + 1;
-    const spared = Math.max(failures, 1);
+    // Without a stored count, an alarm needs enough failures to become a suspect.
+    const spared = Math.max(failures, crashesOf(stored.alarm) === undefined ? SUSPECT_CRASHES : 1);
     // The mark must not take the retry beyond its backoff.
     const dueAt = Math.min(this.#retryAt(blamed), host.wallMs() + backoffMs(RETRY, blamed, 0) - CYCLE_MS);
     const commit = async (count: number): Promise<void> => {
