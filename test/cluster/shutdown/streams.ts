@@ -208,6 +208,14 @@ export const STREAM_ROWS: Row[] = [
     observe: readStream({ method: 'POST' }),
     expected: ['xrow', clean('pool ended')],
   })),
+  ...['GET', 'POST'].map((method) => ({
+    name: `without a deadline, the event stream of a ${method} uses the pool of a wrapper for 9 s`,
+    program: `
+      const server = await listen(http.createServer(async (_, response) => (${EVENTS}, await signalled, response.end(await pool.query(9000)))));
+      cluster.shutdownOnSignals({ close: { server, close: pool.end }, timeoutMs: 0 });`,
+    observe: readStream({ method }),
+    expected: ['xrow', clean('pool ended')],
+  })),
   ...[
     [
       'an entry before a wrapper',

@@ -44,6 +44,8 @@ export class ServerConnections {
   readonly server: Server & Partial<Pick<HttpServer, 'closeIdleConnections' | 'closeAllConnections'>>;
   /** Whether requests run during the drain. It is assumed until the first sweep. */
   hasRequests = false;
+  /** The same, without the event streams. */
+  hasResponses = false;
   /** With TLS, a connection is here twice: as its TCP socket, and as the socket above that. */
   readonly #sockets = new Set<Socket>();
   readonly #sessions = new Set<Http2Session>();
@@ -107,6 +109,7 @@ export class ServerConnections {
         if (response) endKeepAlive(response);
       }
       this.hasRequests = true;
+      this.hasResponses = true;
       const beganMs = performance.now();
       const sweep = (): void => this.#sweep(options, performance.now() - beganMs, closeIdle);
       this.#sweeper = setInterval(sweep, SWEEP_MS).unref();
@@ -121,6 +124,7 @@ export class ServerConnections {
     });
     clearInterval(this.#sweeper);
     this.hasRequests = false;
+    this.hasResponses = false;
     server.off('request', this.#onRequest);
   }
 
@@ -144,11 +148,11 @@ export class ServerConnections {
     if (elapsedMs >= IDLE_MS && idle.every(isSilent) && opaque.every(isSilent) && !isSending) closeIdle?.();
 
     const isAwaited = ({ traffic }: Stream): boolean => traffic.isUnanswered && traffic.silentMs < SILENCE_MS;
-    const hasResponses = responses.length + http2Requests > 0;
-    this.hasRequests = hasResponses || streams.some(({ isAnswer }) => isAnswer);
+    this.hasResponses = responses.length + http2Requests > 0;
+    this.hasRequests = this.hasResponses || streams.some(({ isAnswer }) => isAnswer);
     options.onSweep(elapsedMs, elapsedMs >= SILENCE_MS || (idle.length === 0 && !streams.some(isAwaited)));
     // Running requests may still write to the streams.
-    if (hasResponses) return;
+    if (this.hasResponses) return;
     if (streams.length > 0) options.onOnlyStreams();
     const cut = endStreams(streams, options.limits, elapsedMs);
     if (cut.length > 0) options.onCut(cut);
