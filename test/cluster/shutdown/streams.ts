@@ -197,6 +197,15 @@ export const STREAM_ROWS: Row[] = [
     observe: readStream(),
     expected: ['x', clean('in time')],
   },
+  {
+    name: "an event stream does not begin a wrapper's close() while a later server accepts requests",
+    program: `
+      const server = await listen(http.createServer((_, response) => ${EVENTS}));
+      const second = await listen(http.createServer());
+      cluster.shutdownOnSignals({ close: [{ server, close: () => log('accepting:', second.listening) }, second] });`,
+    observe: readStream(),
+    expected: ['x', clean('accepting: false')],
+  },
   ...[
     ['uses the pool of a wrapper for 6 s', 6000, undefined],
     ['lasts 9 s with `timeoutMs`', 9000, 30_000],

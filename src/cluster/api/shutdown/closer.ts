@@ -22,12 +22,13 @@ export class Closer {
     this.#port = port;
   }
 
-  async drain(entry: Entry): Promise<void> {
+  async drain(entry: Entry, isLastServer: boolean): Promise<void> {
     const { clock, budget, warn } = this.#port;
     // The wait for streams must not take the time of the later entries, which may save data.
     const free = { ms: 0 };
     const port = {
       ...this.#port,
+      isLastServer,
       warn: (what: string) => warn(entry, what),
       onOnlyStreams: () => (free.ms += SWEEP_MS),
     };

@@ -20,6 +20,8 @@ interface Framework {
 }
 
 export interface DrainPort extends Pick<DrainOptions, 'onOnlyStreams'> {
+  /** False while a later server still accepts requests. */
+  readonly isLastServer: boolean;
   warn(what: string): void;
   /** Waits for the running listeners and handlers, and ends the shards. Never rejects. */
   finishWork(): Promise<void>;
@@ -102,9 +104,9 @@ export class Entry {
   #isCloseDue(elapsedMs: number, isCalm: boolean, limits: DrainLimits, port: DrainPort): boolean {
     // Fastify's `preClose` hooks answer long polls, so its close() cannot wait for the requests.
     if (this.#kind === 'server' || this.#kind === 'fastify') return isCalm;
-    // With `timeoutMs`, event streams have no limit of their own, and may use a wrapper's pools until they end.
-    const awaitsStreams = this.#kind === 'wrapper' && limits.eventStreamMs === Number.POSITIVE_INFINITY;
-    if (awaitsStreams && !this.#servers.some((one) => one.hasResponses)) return false;
+    // A wrapper's pools may still be in use: by a later server, or by event streams, which have all of `timeoutMs`.
+    const awaitsStreams = !port.isLastServer || limits.eventStreamMs === Number.POSITIVE_INFINITY;
+    if (this.#kind === 'wrapper' && awaitsStreams && !this.#servers.some((one) => one.hasResponses)) return false;
     // Requests that are still running this late may be long polls.
     if (this.#servers.some((one) => one.hasRequests))
       return elapsedMs >= limits.requestMs && (elapsedMs >= limits.shardsMs || !port.hasShards());

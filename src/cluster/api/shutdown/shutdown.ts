@@ -66,7 +66,7 @@ export async function shutDown(node: EndingNode, plan: ShutdownPlan): Promise<vo
   // 2. Finish requests. Adjacent servers are all drained before one is closed, since it may own a pool that they share.
   const drained: Entry[] = [];
   for (const entry of entries) {
-    if (entry.isServer) await closer.drain(entry).then(() => drained.push(entry));
+    if (entry.isServer) await closer.drain(entry, entry === entries.at(-1)).then(() => drained.push(entry));
     else for (const one of [...drained.splice(0), entry]) await closer.close(one);
   }
 
