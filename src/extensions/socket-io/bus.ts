@@ -16,6 +16,8 @@ export interface Endpoint extends Sweepable {
   announce(): void;
   /** Forgets the servers of a member that is dead or has left. */
   drop(member: string): void;
+  /** Detaches at once if its close() has begun. */
+  finishClose(): void;
 }
 
 export interface BusOptions {
@@ -87,6 +89,12 @@ export class Bus {
 
   attach(namespace: string, endpoint: Endpoint): void {
     this.#endpoints.set(namespace, endpoint);
+  }
+
+  /** Makes way for a successor: the closing endpoint of this namespace, or of each, stops waiting for its requests. */
+  finishCloses(namespace: string | undefined): void {
+    if (namespace !== undefined) this.#endpoints.get(namespace)?.finishClose();
+    else for (const endpoint of this.#endpoints.values()) endpoint.finishClose();
   }
 
   /** Removes a namespace's endpoint. It first sends all waiting messages, because the process may be about to leave. */

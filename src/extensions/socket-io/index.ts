@@ -41,6 +41,8 @@ export function createAdapter(cluster: Cluster, options: AdapterOptions = {}): (
   function adapterOf(given: object): Adapter {
     const namespace = given as Namespace;
     const { server } = namespace;
+    const before = byTopic.get(topic);
+    before?.bus.finishCloses(before.server === server ? namespace.name : undefined);
     const open = byTopic.get(topic) ?? {
       server,
       bus: new Bus(cluster, { topic, via, logger }, () => byTopic.delete(topic)),

@@ -60,6 +60,34 @@ test('a server counts in an idle namespace until it has been silent for 10 s, an
   expect([await a[1].serverCount(), await b[1].serverCount()]).toEqual([2, 2]);
 });
 
+test('a new server starts while the close() of the old one waits for a request', async () => {
+  const { sim, a, b } = await start(['/', '/other']);
+  const fetched = Promise.allSettled([a[0].fetchSockets(ALL)]);
+  const closed = a.map((one) => one.close());
+  const next = createAdapter(sim.cluster('n0'))({ name: '/', server: { opts: {} }, sockets: new Map() });
+  await sim.runAsync(6000);
+  await Promise.all([fetched, ...closed]);
+  expect([await next.serverCount(), await b[0].serverCount()]).toEqual([2, 2]);
+});
+
+test('a close() that waits for a request does not close the namespace that was created again', async () => {
+  const { sim, a, atA } = await start(['/', '/child']);
+  const types: MessageType[] = [];
+  sim.cluster('n2').subscribe('socket.io', ({ from, data }) => {
+    if (from === 'n0') for (const { nsp, type } of parseBatch(data).messages) if (nsp === '/child') types.push(type);
+  });
+  const ended = Promise.allSettled([a[1].fetchSockets(ALL), a[1].close()]);
+  atA('/child');
+  await sim.runAsync(6000);
+  await ended;
+  await sim.runAsync(1000);
+  const { ADAPTER_CLOSE, INITIAL_HEARTBEAT } = MessageType;
+  expect(types.filter((type) => type === ADAPTER_CLOSE || type === INITIAL_HEARTBEAT)).toEqual([
+    ADAPTER_CLOSE,
+    INITIAL_HEARTBEAT,
+  ]);
+});
+
 test('a server that closes a namespace in each of its batches still counts in the idle ones', async () => {
   const { sim, b, atA } = await start(['/', '/idle']);
   let count = 0;
