@@ -47,10 +47,9 @@ export function debugCommand(): Command {
     'Collects what a bug report needs into one archive: state, members, metrics, the log in detail. Secrets are removed.',
     'hearsay debug\nhearsay debug --for 1m report.tar.gz',
   )
-    .argument('[file]', 'the archive ("-": standard output); default: hearsay-debug-NAME.tar.gz', outputFile)
+    .argument('[file]', 'the archive; default: hearsay-debug-NAME.tar.gz', outputFile)
     .option('--for <time>', 'how long the log and the events are followed', parsedAs(time()), 10_000)
-    .action(async (file: string | undefined, flags: DebugFlags, command: Command) => {
-      if (file === '-' && process.stdout.isTTY) command.error('error: the archive is binary; redirect it to a file');
+    .action(async (file: string | undefined, flags: DebugFlags) => {
       const agent = await connect(flags);
       const { Config } = await agent.json<{ readonly Config: { readonly NodeName: string } }>('GET', '/v1/agent/self');
       const path = file ?? `hearsay-debug-${Config.NodeName.replace(/[^\w.-]/g, '_')}.tar.gz`;
@@ -58,9 +57,10 @@ export function debugCommand(): Command {
         `following the log and the events for ${time().toText?.(flags.for)}; Ctrl-C ends this earlier\n`,
       );
       const found = await collect(agent, flags.for);
-      const folder = path === '-' ? 'hearsay-debug' : path.replace(/^.*\//, '').replace(/\.tar\.gz$|\.tgz$/, '');
+      const folder = path.replace(/^.*\//, '').replace(/\.tar\.gz$|\.tgz$/, '');
       const files = Object.entries(found).map(([name, data]) => ({ name: `${folder}/${name}`, data }));
-      if (!writeReport(path, gzipSync(createTar(files))) || path === '-') return;
+      // Here "-" is the name of a file, and not standard output.
+      if (!writeReport(path === '-' ? './-' : path, gzipSync(createTar(files)))) return;
       if (flags.format === 'json') printJson({ file: path, files: Object.keys(found) });
       else
         process.stdout.write(
