@@ -37,6 +37,10 @@ export function headlineFigures(page: string): string[] {
     return [`pub/sub from one of 12 processes, ${label}`, ours, isRedisFaster ? `Redis: ${redis}` : `NATS: ${nats}`];
   };
   const calls = (label: string): string => rate(cells('calls', label)[0]);
+  const forming = (members: string): string[] => {
+    const [ours, theirs] = find('forming', new RegExp(`^\\| ${members} \\| [^|]* \\| (.*?) / (.*?) \\|`, 'm'));
+    return [`time until ${members} members that start at once know each other`, `${ours} s`, memberlist(`${theirs} s`)];
+  };
   const rows = [
     [
       'time to detect 1 of 5 processes failing, median',
@@ -44,6 +48,7 @@ export function headlineFigures(page: string): string[] {
       memberlist(ms(cells('detection', '1 of 5')[2])),
     ],
     silent('1 of 1,000'),
+    forming('1,000'),
     ['idle CPU time per second, membership only', idle('hearsay'), memberlist(idle('memberlist'))],
     pubsub('100 B to all', '100 B'),
     pubsub('16 kB to all', '16,000 B'),
