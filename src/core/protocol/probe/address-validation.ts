@@ -19,7 +19,7 @@ export const VALIDATIONS_MAX = 1024;
 export const VALIDATION_PINGS = 2;
 
 /** The most messages of one newcomer that wait for its validation. */
-const DEFERRED_MAX = 4;
+export const DEFERRED_MAX = 4;
 
 /**
  * An unknown sender is looked up by scanning the member table. These scans are rate-limited to an average of this many
