@@ -3,14 +3,14 @@ import { TIMER } from '../base/timers.ts';
 import type { Outbox } from '../packets/outbox.ts';
 import { UpdateBatch } from '../packets/update-batch.ts';
 import type { Context } from '../table/context.ts';
-import { HELD_MS } from '../table/mass-start.ts';
-import { HELD_BYTES_MAX, PacedRelease } from './paced-release.ts';
+import { START_HELD_MS } from '../table/mass-start.ts';
+import { PacedRelease, RELEASE_BYTES_MAX } from './paced-release.ts';
 import type { SliceLeaders } from './slice-leaders.ts';
 
 /** A batch is complete when it has not grown for this long, ms. */
 const QUIET_MS = 400;
-/** A batch can outgrow HELD_BYTES_MAX while the one before it is being released. Beyond this size, nothing is held. */
-const WAITING_BYTES_MAX = 4 * HELD_BYTES_MAX;
+/** A batch can outgrow RELEASE_BYTES_MAX while the one before it is being released. Beyond this size, nothing is held. */
+const WAITING_BYTES_MAX = 4 * RELEASE_BYTES_MAX;
 
 /** Returns the messages with the records that a layer has held, and forgets them. */
 export type TakeRecords = () => Uint8Array[];
@@ -104,7 +104,7 @@ export class HeldStarts {
     const batch = this.#batch;
     batch.bytes += bytes;
     batch.grownMs = nowMs;
-    const hasFilled = before < HELD_BYTES_MAX && batch.bytes >= HELD_BYTES_MAX;
+    const hasFilled = before < RELEASE_BYTES_MAX && batch.bytes >= RELEASE_BYTES_MAX;
     if ((before === 0 || hasFilled) && !this.#release.isRunning) this.#plan(nowMs);
     return batch;
   }
@@ -126,7 +126,7 @@ export class HeldStarts {
     this.#send(updates, records, replicas);
     this.#send(updates, [], without(receivers, replicas));
     if (this.#last) this.#send(this.#last.updates, this.#last.records, without(replicas, this.#last.replicas));
-    this.#last = { updates, records, replicas, keptUntilMs: nowMs + 2 * HELD_MS };
+    this.#last = { updates, records, replicas, keptUntilMs: nowMs + 2 * START_HELD_MS };
     this.#batch = undefined;
   }
 
@@ -140,7 +140,7 @@ export class HeldStarts {
 }
 
 function dueMsOf({ bytes, beganMs, grownMs }: Batch): number {
-  return bytes >= HELD_BYTES_MAX ? 0 : Math.min(grownMs + QUIET_MS, beganMs + HELD_MS);
+  return bytes >= RELEASE_BYTES_MAX ? 0 : Math.min(grownMs + QUIET_MS, beganMs + START_HELD_MS);
 }
 
 function without(slots: ReadonlySet<number>, others: ReadonlySet<number>): Set<number> {

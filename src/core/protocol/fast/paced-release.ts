@@ -4,7 +4,7 @@ import type { Context } from '../table/context.ts';
 /** The datagrams of one step. A receiver's share is not divided, so that it is merged in one turn. */
 const STEP_PACKETS = 48;
 /** A held batch is released at this size, because a receiver's share has to fit into its socket buffer. */
-export const HELD_BYTES_MAX = 48 * 1024;
+export const RELEASE_BYTES_MAX = 48 * 1024;
 
 /**
  * Sends a large batch to a few members per step. The caller takes a step per timer, so the batch goes out at the pace

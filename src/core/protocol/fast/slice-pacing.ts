@@ -4,7 +4,7 @@ import type { Outbox } from '../packets/outbox.ts';
 import type { UpdateBatch } from '../packets/update-batch.ts';
 import type { Context } from '../table/context.ts';
 import type { DeathLists } from './death-lists.ts';
-import { HELD_BYTES_MAX, PacedRelease } from './paced-release.ts';
+import { PacedRelease, RELEASE_BYTES_MAX } from './paced-release.ts';
 
 /** The minimum number of deaths that counts as a mass failure, however small the cluster is. */
 export const MASS_DEATHS_MIN = 3;
@@ -52,7 +52,7 @@ export class SlicePacing {
     // Until the batch is out, our neighbours lack it, and a repair would send it again.
     if (this.#heldMs !== undefined || this.#release.isRunning) this.#context.timers.noteLateness(OVERLOAD.lateMs);
     if (this.#release.isRunning) return this.#step();
-    const mayWait = !this.#hasOthers && !batch.isEmpty && batch.bytes < HELD_BYTES_MAX;
+    const mayWait = !this.#hasOthers && !batch.isEmpty && batch.bytes < RELEASE_BYTES_MAX;
     if (mayWait && lateMs >= OVERLOAD.lateMs && this.#deaths.isMany(nowMs, 0, MASS_DEATHS_MIN)) this.#heldMs ??= nowMs;
     const waitMs = mayWait ? this.#waitMs(nowMs, lateMs) : 0;
     if (waitMs > 0) return waitMs;

@@ -5,7 +5,7 @@ import { LONG_AGO_MS, type Timers } from '../base/timers.ts';
 import type { MassStartView } from '../built-in.ts';
 
 /** In a mass start, a slice leader holds an announcement for at most this long, ms. */
-export const HELD_MS = 1000;
+export const START_HELD_MS = 1000;
 /** The time that a leader needs to release a batch, ms: while there is CPU to spare, and at most. */
 const RELEASE_MS = { usual: 1000, most: 20_000 } as const;
 /** The work of a start grows with the square of the members. Up to this many, batches would cost more time than it. */
@@ -72,7 +72,7 @@ export class MassStart implements MassStartView {
   get isUnderWay(): boolean {
     const { timers } = this.#parts;
     if (!this.#hasLasted && timers.overloadedForMs < LASTING_MS) return false;
-    const releasingMs = timers.nowMs - this.#announcedMs - HELD_MS;
+    const releasingMs = timers.nowMs - this.#announcedMs - START_HELD_MS;
     return releasingMs < RELEASE_MS.usual || (releasingMs < RELEASE_MS.most && timers.isOverloaded);
   }
 
@@ -97,7 +97,7 @@ export class MassStart implements MassStartView {
 
   /** The earliest time at which the mass start may be over. */
   get endMs(): number {
-    return Math.max(this.#announcedMs + HELD_MS, this.#parts.timers.nowMs) + RELEASE_MS.usual;
+    return Math.max(this.#announcedMs + START_HELD_MS, this.#parts.timers.nowMs) + RELEASE_MS.usual;
   }
 
   /** Counts announcements. */
