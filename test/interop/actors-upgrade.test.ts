@@ -54,6 +54,13 @@ test.each(['with', 'without'])(
     const hosts = [await start(released), await start(released)];
     await increment();
     await expect(start(next, kind !== 'with')).rejects.toMatchObject({ code: 'ERR_CONFIG_INVALID' });
+    // The first release announces no storage. So until the odd host's exclusion has spread, its storage is the agreed one.
+    const odd = clusters.at(-1);
+    const recordAt = (cluster) =>
+      [...cluster.map('hearsay.shards').of(odd.name).entries()].map(([key, value]) => [key, [...value]]);
+    expect(recordAt(odd)).not.toEqual([]);
+    for (const cluster of [client, ...hosts])
+      await vi.waitFor(() => expect(recordAt(cluster)).toEqual(recordAt(odd)), { timeout: 60_000 });
     let isRolling = true;
     const roll = async () => {
       for (const release of [next, latest, next, released, released]) {
