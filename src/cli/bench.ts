@@ -37,7 +37,7 @@ const LOOK_MS = 500;
 export function benchCommand(): Command {
   return new Command('bench')
     .description(
-      'Compares the addon with TypeScript in about a minute: each kernel, and then a load test, in alternating rounds.\nExits with 1 when the results of the kernels differ, or when only the load test was asked for and cannot run.',
+      'Compares the addon with TypeScript in about a minute: each kernel, and then a load test, in alternating rounds.\nExits with 1 when the results of the kernels differ.',
     )
     .argument('[filter]', 'only cases whose "suite/name" contains this text', knownFilter)
     .option('--cases', 'print each case, as with a filter or a pipe')
@@ -86,8 +86,8 @@ async function run(filter: string, flags: BenchFlags, command: Command): Promise
   const where = `${hardware(environment.container)}, ${environment.platform}, Node ${environment.node}`;
   if (!hasNative && (filter === LOAD_TEST || flags.html !== undefined))
     throw new Error(`there is nothing to compare without the addon: ${chosen.reason}`);
-  // Without a report file or a check, nothing is left to do for a reader that has closed its pipe.
-  if (filter !== LOAD_TEST && (flags.html ?? '-') === '-') process.stdout.on('error', () => process.exit());
+  // Without a report file, nothing is left to do for a reader that has closed its pipe.
+  if ((flags.html ?? '-') === '-') process.stdout.on('error', () => process.exit());
   if (!printsReport(flags)) printLines([`hearsay bench  ${where}`]);
   if (!hasNative) complain(`Only TypeScript is measured: ${chosen.reason}`, '');
   const began = machineTime();
@@ -110,7 +110,6 @@ async function run(filter: string, flags: BenchFlags, command: Command): Promise
   }
   for (const warning of warnings) warn(warning);
   if (flags.html !== undefined) writeReport(flags.html, benchPage({ ...head, results, load, warnings }));
-  if (filter === LOAD_TEST && load.length < loadRounds) process.exitCode = EXIT_FAILED;
 }
 
 async function measureKernels(filter: string, backends: readonly Backend[], flags: BenchFlags): Promise<CaseResult[]> {

@@ -123,7 +123,7 @@ test.runIf(hasNative)('the load tests of both commands are refused in a containe
   const env = { NODE_OPTIONS: `--require ${preload}`, HEARSAY_BACKEND: 'auto' };
   const stderr = expect.stringContaining('are free in this container');
   expect(await shell('hearsay loadtest --nodes 2000', env)).toMatchObject({ code: 2, stderr });
-  expect(await shell('hearsay bench loadtest --nodes 2000', env)).toMatchObject({ code: 1, stderr });
+  expect(await shell('hearsay bench loadtest --nodes 2000', env)).toMatchObject({ code: 0, stderr });
   const stdout = expect.stringContaining('container of 128 MiB');
   expect(await shell(`${LOAD_TEST} --json -`, env)).toMatchObject({ code: 0, stdout });
 });
