@@ -2,6 +2,7 @@
 // have their own codec, which also hashes the records (features/maps/reconcile/codec.ts).
 import { ByteReader } from '../util/byte-reader.ts';
 import { concatBytes, latin1 } from '../util/bytes.ts';
+import { MessageWriter } from '../util/message-writer.ts';
 import { RECORDS_NAME_AT } from './map-notes.ts';
 
 /** A note has fewer records than this, so that their number and each writer's take one byte. */
@@ -56,32 +57,29 @@ export function readRecords(note: Uint8Array): NotedRecord[] | undefined {
 export function packRecords(head: Uint8Array, records: readonly NotedRecord[], bytesMax: number): Uint8Array[] {
   const notes: Uint8Array[] = [];
   for (let next = 0; next < records.length; ) {
-    const [first, body]: [number, number[]] = [next, []];
+    const [first, body] = [next, new MessageWriter(bytesMax)];
     const writers = new Map<string, { readonly number: number; sequence: number }>();
     for (let lastMs = 0; next < records.length && next - first + 1 < RECORDS_MAX; next++) {
       const { writer, sequence, timeMs, rest } = records[next] as NotedRecord;
       const bytes = head.length + 2 + body.length + RECORD_HEAD_BYTES + writer.length + rest.length;
       if (next > first && bytes > bytesMax) break;
       const known = writers.get(writer);
-      body.push(known?.number ?? 0);
-      if (!known) body.push(...varint(writer.length), ...Array.from(writer, (letter) => letter.charCodeAt(0)));
-      body.push(...signed(sequence - (known?.sequence ?? 0)), ...signed(timeMs - lastMs), ...rest);
+      body.varint(known?.number ?? 0);
+      if (!known) {
+        body.varint(writer.length);
+        for (const letter of writer) body.byte(letter.charCodeAt(0));
+      }
+      body.signed(sequence - (known?.sequence ?? 0));
+      body.signed(timeMs - lastMs);
+      body.bytes(rest);
       writers.set(writer, { number: known?.number ?? writers.size + 1, sequence });
       lastMs = timeMs;
     }
-    notes.push(concatBytes([head, Uint8Array.of(next - first), Uint8Array.from(body), Uint8Array.of(0)]));
+    notes.push(concatBytes([head, Uint8Array.of(next - first), body.written, Uint8Array.of(0)]));
   }
   return notes;
 }
 
 function isEncodable(value: number): boolean {
   return value >= 0 && Number.isSafeInteger(2 * value);
-}
-
-function signed(value: number): number[] {
-  return varint(value >= 0 ? 2 * value : -2 * value - 1);
-}
-
-function varint(value: number): number[] {
-  return value < 128 ? [value] : [128 + (value % 128), ...varint(Math.floor(value / 128))];
 }

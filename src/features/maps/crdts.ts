@@ -1,6 +1,7 @@
 import { bytesOf, concatBytes, latin1, textOf } from '../../core/util/bytes.ts';
 import { HearsayError } from '../../core/util/errors.ts';
-import { MessageReader, MessageWriter } from './reconcile/codec.ts';
+import { MessageWriter } from '../../core/util/message-writer.ts';
+import { MessageReader } from './reconcile/codec.ts';
 import { readSums, writeSums } from './store/counter-folds.ts';
 import { checkLength } from './store/limits.ts';
 import type { MapStore } from './store/map-store.ts';

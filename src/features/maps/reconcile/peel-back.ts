@@ -1,13 +1,5 @@
-import {
-  beginMessage,
-  EntryReader,
-  EntryWriter,
-  entryBytesMax,
-  MessageWriter,
-  openMessage,
-  readSum,
-  writeSum,
-} from './codec.ts';
+import { MessageWriter } from '../../../core/util/message-writer.ts';
+import { beginMessage, EntryReader, EntryWriter, entryBytesMax, openMessage, readSum, writeSum } from './codec.ts';
 import { ENTRIES_MAX, ExchangeState, isSame, rootOf } from './exchange-state.ts';
 import {
   type Conversation,

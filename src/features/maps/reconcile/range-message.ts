@@ -1,10 +1,10 @@
+import { MessageWriter } from '../../../core/util/message-writer.ts';
 import {
   beginMessage,
   ENTRY_BYTES_MIN,
   EntryReader,
   EntryWriter,
   type MessageReader,
-  MessageWriter,
   openMessage,
   readSum,
   writeSum,

@@ -1,4 +1,5 @@
-import { beginMessage, EntryReader, EntryWriter, entryBytesMax, MessageWriter, openMessage } from './codec.ts';
+import { MessageWriter } from '../../../core/util/message-writer.ts';
+import { beginMessage, EntryReader, EntryWriter, entryBytesMax, openMessage } from './codec.ts';
 import { type Spans, uncovered, versionBytes } from './coverage.ts';
 import { ENTRIES_MAX, ExchangeState, LISTEN } from './exchange-state.ts';
 import type {

@@ -1,5 +1,6 @@
+import { MessageWriter } from '../../../core/util/message-writer.ts';
 import type { Prng } from '../../../core/util/prng.ts';
-import { MessageReader, MessageWriter } from '../reconcile/codec.ts';
+import { MessageReader } from '../reconcile/codec.ts';
 
 /**
  * Two clocks agree when they differ by at most this many ms. Two members that both agree with the majority's clock then

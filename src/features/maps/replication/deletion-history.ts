@@ -1,5 +1,6 @@
 import { BoundedMap } from '../../../core/util/bounded-map.ts';
-import { MessageReader, MessageWriter } from '../reconcile/codec.ts';
+import { MessageWriter } from '../../../core/util/message-writer.ts';
+import { MessageReader } from '../reconcile/codec.ts';
 import type { MapStore } from '../store/map-store.ts';
 import { readPurged, writePurged } from '../store/purged-tombstones.ts';
 

@@ -1,5 +1,6 @@
 import { bytesOf, textOf } from '../../../core/util/bytes.ts';
-import { MessageReader, MessageWriter } from '../reconcile/codec.ts';
+import { MessageWriter } from '../../../core/util/message-writer.ts';
+import { MessageReader } from '../reconcile/codec.ts';
 import type { MapStore } from '../store/map-store.ts';
 import type { Peer } from './peers/peers.ts';
 

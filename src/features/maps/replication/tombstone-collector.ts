@@ -1,5 +1,6 @@
 import { bytesOf } from '../../../core/util/bytes.ts';
-import { MessageReader, MessageWriter, readSum, writeSum } from '../reconcile/codec.ts';
+import { MessageWriter } from '../../../core/util/message-writer.ts';
+import { MessageReader, readSum, writeSum } from '../reconcile/codec.ts';
 import { isSame } from '../reconcile/exchange-state.ts';
 import { shortId } from '../reconcile/hashes.ts';
 import type { RangeSum } from '../reconcile/port.ts';

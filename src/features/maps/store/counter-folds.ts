@@ -1,5 +1,6 @@
 import { bytesOf, latin1, textOf } from '../../../core/util/bytes.ts';
-import { MessageReader, MessageWriter } from '../reconcile/codec.ts';
+import { MessageWriter } from '../../../core/util/message-writer.ts';
+import { MessageReader } from '../reconcile/codec.ts';
 import type { StateEntry } from '../reconcile/port.ts';
 import type { OwnRecords } from './own-records.ts';
 import { decodeValue, KEY_SPACE, parseKey, type RecordKey, recordKey } from './record.ts';

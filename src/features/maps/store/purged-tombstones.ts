@@ -1,5 +1,6 @@
 import { mixBits } from '../../../core/util/hash.ts';
-import type { MessageReader, MessageWriter } from '../reconcile/codec.ts';
+import type { MessageWriter } from '../../../core/util/message-writer.ts';
+import type { MessageReader } from '../reconcile/codec.ts';
 
 /** Keys are hashed into 2^PLACE_BITS buckets, which this file calls "places". */
 const PLACE_BITS = 14;

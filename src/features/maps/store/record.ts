@@ -1,6 +1,7 @@
 import { bytesOf, concatBytes, textOf } from '../../../core/util/bytes.ts';
+import { MessageWriter } from '../../../core/util/message-writer.ts';
 import { Slab } from '../../../core/util/slab.ts';
-import { MessageReader, MessageWriter } from '../reconcile/codec.ts';
+import { MessageReader } from '../reconcile/codec.ts';
 import type { StateEntry } from '../reconcile/port.ts';
 import { recurringLatin1, recurringText } from '../recurring-text.ts';
 import type { Stamp } from './clock.ts';

@@ -1,7 +1,8 @@
 import { Hash64 } from '../../../core/kernels/js/hash64.ts';
 import { bytesOf, concatBytes, latin1, textOf } from '../../../core/util/bytes.ts';
 import { HearsayError } from '../../../core/util/errors.ts';
-import { EntryReader, EntryWriter, MessageReader, MessageWriter } from '../reconcile/codec.ts';
+import { MessageWriter } from '../../../core/util/message-writer.ts';
+import { EntryReader, EntryWriter, MessageReader } from '../reconcile/codec.ts';
 import type { StateEntry, WriterVersion } from '../reconcile/port.ts';
 import { REPLICA_SHARE } from './capacity.ts';
 import { checkCapacity, checkValue } from './limits.ts';

@@ -1,6 +1,7 @@
 import { assert } from '../../../../core/util/assert.ts';
 import { BoundedMap } from '../../../../core/util/bounded-map.ts';
-import { MessageReader, MessageWriter } from '../../reconcile/codec.ts';
+import { MessageWriter } from '../../../../core/util/message-writer.ts';
+import { MessageReader } from '../../reconcile/codec.ts';
 import {
   type Conversation,
   type ConversationStats,

@@ -1,7 +1,8 @@
 import { bytesOf } from '../../../../core/util/bytes.ts';
+import { MessageWriter } from '../../../../core/util/message-writer.ts';
 import { SERVICES_MAP } from '../../../../core/wire/map-notes.ts';
 import { type ResolvedMapOptions, resolveMapOptions } from '../../map-options.ts';
-import { MessageReader, MessageWriter } from '../../reconcile/codec.ts';
+import { MessageReader } from '../../reconcile/codec.ts';
 import { checkLimits } from '../../store/limits.ts';
 import type { MapStore } from '../../store/map-store.ts';
 import { KEY_SPACE, recordKey } from '../../store/record.ts';

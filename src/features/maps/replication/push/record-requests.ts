@@ -1,4 +1,5 @@
-import { MessageReader, MessageWriter } from '../../reconcile/codec.ts';
+import { MessageWriter } from '../../../../core/util/message-writer.ts';
+import { MessageReader } from '../../reconcile/codec.ts';
 import type { StateEntry } from '../../reconcile/port.ts';
 import type { MapStore } from '../../store/map-store.ts';
 import { nodeOf } from '../../store/record.ts';

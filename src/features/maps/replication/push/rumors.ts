@@ -1,4 +1,5 @@
-import { EntryReader, EntryWriter, entryBytesMax, MessageReader, MessageWriter } from '../../reconcile/codec.ts';
+import { MessageWriter } from '../../../../core/util/message-writer.ts';
+import { EntryReader, EntryWriter, entryBytesMax, MessageReader } from '../../reconcile/codec.ts';
 import type { Refused, StateEntry } from '../../reconcile/port.ts';
 import type { MapStore } from '../../store/map-store.ts';
 import type { RecordTable } from '../../store/record-table.ts';
