@@ -169,7 +169,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
     parts.largeParts = largeParts;
     parts.openMaps = () =>
       new MapPort(parts.requireBridge(), Math.floor(Math.random() * 2 ** 32), parts.clock, parts.warn);
-    cluster.#snapshot = new MemberSnapshot(cluster.name, () => cluster.#parts.bridge?.afterRead?.());
+    cluster.#snapshot = new MemberSnapshot(cluster.name, () => cluster.#parts.bridge?.afterWork?.());
     if (signal?.aborted) {
       await cluster.stop();
       throw aborted(signal);

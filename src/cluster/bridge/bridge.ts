@@ -123,10 +123,10 @@ export interface Bridge {
   hasProgram?(member: string): boolean;
   members(): readonly MemberInfo[];
   /**
-   * Call this after building a list of members or instances for the program. A program that asks each of its many inline
-   * members in turn would otherwise silence all of them (see ThreadHeartbeats).
+   * Call this after building a list of members or instances, and after a registration. A program that does so for each
+   * of its many inline members in turn would otherwise silence all of them (see ThreadHeartbeats).
    */
-  afterRead?(): void;
+  afterWork?(): void;
   member(name: string): MemberInfo | undefined;
   /** Shared memory with the members; undefined when they are not shared. */
   readonly arenas: SharedArenas | undefined;

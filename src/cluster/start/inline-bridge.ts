@@ -45,7 +45,7 @@ class InlineBridge implements Bridge {
     return this.#runtime.member(name);
   }
 
-  afterRead(): void {
+  afterWork(): void {
     this.#runtime.sendOverdueHeartbeats();
   }
 

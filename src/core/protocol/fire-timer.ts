@@ -19,6 +19,7 @@ export function fireTimer(parts: EngineParts, nowMs: number, timer: Timer): void
       else parts.roundRobin.tick(nowMs, lateMs);
       parts.ring.wake(nowMs);
       parts.probing.polls.noteSize(nowMs);
+      parts.context.massStart.noteSize();
       parts.ring.refreshHeartbeat(nowMs);
       parts.fast?.beginPeriod();
       break;

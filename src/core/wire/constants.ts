@@ -108,7 +108,8 @@ export const REPAIR_BIT = 0x2000;
 export const MESSAGING_BIT = 0x1000;
 /**
  * A capability bit in a member's layers field. The member announces which maps it has open, and answers requests about
- * them (protocol §25). Release 0.4.0 sets 0x0800 instead, for an earlier directory, so that bit must not be reused.
+ * them (docs/internals/maps.md). Release 0.4.0 sets 0x0800 instead, for an earlier directory, so that bit must not
+ * be reused.
  */
 export const MAPS_BIT = 0x0200;
 /** The id of the layer by which a member announces that it accepts links. */

@@ -12,8 +12,8 @@ export interface RegistryPort {
   readonly map: ServiceMap;
   /** All members that the node knows. */
   members(): readonly RegistryMember[];
-  /** See Bridge.afterRead(). */
-  readonly afterRead?: () => void;
+  /** See Bridge.afterWork(). */
+  readonly afterWork?: () => void;
   /** Estimated round trips to other members, ms, by name. */
   distances(): Promise<Iterable<readonly [member: string, ms: number]>>;
   readonly zoneOf: ZoneReader;

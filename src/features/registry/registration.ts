@@ -139,6 +139,7 @@ export class Registration implements AsyncDisposable {
   async start(): Promise<void> {
     await this.#checker?.start();
     if (!this.#isClosed) this.#write();
+    this.#host.afterWork?.();
   }
 
   /**

@@ -84,7 +84,7 @@ export class Registry<S extends ServicesOf<S> = Services> {
         return this.#remoteZones.names;
       },
     };
-    this.#directory = new Directory((name) => this.#touched(name), host.zoneOf, host.afterRead);
+    this.#directory = new Directory((name) => this.#touched(name), host.zoneOf, host.afterWork);
     this.#signals = new CallSignals(this.#directory);
     this.#stalls = new Stalls(host.clock, (member) => this.#directory.setStalled(member));
     this.#distances = new Distances(host);

@@ -54,7 +54,7 @@ export function openRegistry(
     clock,
     map: cluster.map(SERVICES_MAP, OPTIONS),
     members: () => bridge.members(),
-    afterRead: () => bridge.afterRead?.(),
+    afterWork: () => bridge.afterWork?.(),
     distances: async () => roundTripsByName(await distancesTo(bridge.members(), cluster)),
     zoneOf: (meta) => zoneOf(meta)?.name,
     ping: (member) => cluster.ping(member),

@@ -151,6 +151,11 @@ export class Timers {
     return this.nowMs < this.#overloadedUntilMs || this.nowMs - (this.nextMs() ?? this.nowMs) >= OVERLOAD.overdueMs;
   }
 
+  /** How long ago the last overload ended, ms; 0 during one. */
+  get calmMs(): number {
+    return this.isOverloaded ? 0 : this.nowMs - this.#overloadedUntilMs;
+  }
+
   /** The time from the first to the latest late timer of the present overload, ms; 0 when there is none. */
   get overloadedForMs(): number {
     return this.isOverloaded ? Math.max(0, this.#overloadedUntilMs - OVERLOAD.forMs - this.#overloadedSinceMs) : 0;

@@ -33,6 +33,7 @@ interface Ring {
   readonly lastProber: number | undefined;
   remoteAckMs: number;
   hasHeartbeats(nowMs: number, probe: RingProbe): boolean;
+  isSatisfied(probe: RingProbe): boolean;
   onAck(nowMs: number, probe: RingProbe, isForwarded: boolean): void;
   onStreamAck(nowMs: number, probe: RingProbe): void;
   onIndirectAck(prober: number | undefined): void;
@@ -92,6 +93,12 @@ export class RingProbe extends Ping<ProbeParts> {
   override endAt(ms: number): void {
     this.port.context.timers.prioritize(ms);
     super.endAt(ms);
+  }
+
+  /** After a mass start, the probe of a successor ends as soon as no heartbeat is missing any more. */
+  override isCurrent(status?: number): boolean {
+    if (!super.isCurrent(status)) return false;
+    return this.#isSecondProbe || !this.port.context.massStart.isRecent || !this.#ring.isSatisfied(this);
   }
 
   override onAck(nowMs: number, ext: number): void {

@@ -188,6 +188,13 @@ export class Ring {
     return slot === this.#successor.slot && nowMs <= heardMs + ringIntervalMs + graceMs;
   }
 
+  /** True when the probed member owes us no heartbeat any more: one has arrived, or a nearer member is our successor. */
+  isSatisfied({ slot, startMs }: RingProbe): boolean {
+    if (slot === this.#heartbeatSlot && this.#heartbeatMs > startMs) return true;
+    if (slot === this.#successor.slot) return this.heartbeats.heardMs > startMs;
+    return this.#successor.distance < ringDistance(this.#position, this.#context.members.ringPosition(slot));
+  }
+
   onAck(nowMs: number, probe: RingProbe, isForwarded: boolean): void {
     const { emit, members } = this.#context;
     if (probe.slot === this.#tcpOnly?.slot) this.#tcpOnly = undefined;

@@ -51,6 +51,7 @@ export class RoundRobinProbe extends Ping<ProbeParts> {
   /** True when the operating system refused to send our packet. A later ack then says nothing about our own health. */
   #isUnreachable = false;
   #isAckedByStream = false;
+  #isConnected = false;
 
   constructor(parts: ProbeParts, roundRobin: RoundRobin, slot: number, request: number) {
     super(parts, slot);
@@ -157,7 +158,7 @@ export class RoundRobinProbe extends Ping<ProbeParts> {
     if (this.#isAckedByStream) return;
     // Discard the result if the member has restarted, is already gone, or is no longer one that we monitor (`scope`).
     // The last happens when it or this node has moved to another zone.
-    if (!this.isSameProcess || members.status(slot) > STATUS.suspect || !scope.has(slot)) {
+    if (!this.isSameProcess || members.status(slot) > STATUS.suspect || !scope.has(slot) || this.#isLeftToRing) {
       this.#take('outdated');
       stats.probesMoot++;
       return;
@@ -184,6 +185,14 @@ export class RoundRobinProbe extends Ping<ProbeParts> {
   get #isOnRing(): boolean {
     const { context } = this.port;
     return this.isCurrent() && policyOf(context, this.slot) !== SWIM && !context.unverified.isLikelySpoofed(this.slot);
+  }
+
+  /**
+   * After a mass start, a silent member whose host accepts our connection is probably busy. Only its predecessor can
+   * tell that from a frozen process, by its heartbeats.
+   */
+  get #isLeftToRing(): boolean {
+    return this.#isConnected && this.port.context.massStart.isRecent && this.#isOnRing;
   }
 
   /**
@@ -217,9 +226,15 @@ export class RoundRobinProbe extends Ping<ProbeParts> {
       this.viaProber(prober, nack);
     }
     if (config.disableTcpPings || members.protocolMax(this.slot) < STREAM_PING_VERSION) return;
-    this.viaStream(this.endMs, (ok) => {
-      this.#isAckedByStream = ok;
-    });
+    this.viaStream(
+      this.endMs,
+      (ok) => {
+        this.#isAckedByStream = ok;
+      },
+      () => {
+        this.#isConnected = true;
+      },
+    );
   }
 
   /**

@@ -49,6 +49,9 @@ export function isStart(change: Change): boolean {
 export class MassStart implements MassStartView {
   readonly #parts: MassStartParts;
   readonly #announcements = new RecentCount();
+  readonly #joins = new RecentCount();
+  #memberCount = 0;
+  #joinedMs = LONG_AGO_MS;
   #announcedMs = LONG_AGO_MS;
   #overloadedMs = LONG_AGO_MS;
   #failedMs = LONG_AGO_MS;
@@ -77,6 +80,15 @@ export class MassStart implements MassStartView {
   }
 
   /**
+   * True shortly after many members have started on overloaded machines. Their programs then read the whole member list
+   * or registry, which keeps inline members from answering, but not from sending heartbeats (see ThreadHeartbeats).
+   */
+  get isRecent(): boolean {
+    const { nowMs, calmMs } = this.#parts.timers;
+    return nowMs - Math.max(this.#joinedMs, this.#expectedMs) < CALM_MS && calmMs < CALM_MS && this.#mayHold;
+  }
+
+  /**
    * How long a packet may lie unread in a socket, ms; 0 without a mass start. That is an iteration of the event loop,
    * which takes about four times the average lateness of timers. A timeout that is shorter expires in every iteration,
    * and the probes and repetitions would keep the iterations long. This cannot wait until the mass start is certain,
@@ -98,6 +110,14 @@ export class MassStart implements MassStartView {
   /** The earliest time at which the mass start may be over. */
   get endMs(): number {
     return Math.max(this.#announcedMs + START_HELD_MS, this.#parts.timers.nowMs) + RELEASE_MS.usual;
+  }
+
+  /** Counts joins. Call this in each protocol period. */
+  noteSize(): void {
+    const { members, timers } = this.#parts;
+    this.#joins.note(timers.nowMs, Math.max(0, members.count - this.#memberCount));
+    this.#memberCount = members.count;
+    if (this.#joins.isMany(timers.nowMs, 0, ANNOUNCEMENTS.first)) this.#joinedMs = timers.nowMs;
   }
 
   /** Counts announcements. */

@@ -63,7 +63,7 @@ interface SpreaderPort extends PushPort {
 /**
  * Sends the new records of a map to other members, in one of two ways. If the heartbeats between ring neighbours carry
  * the map's checksum, a missed record is detected and repaired. The record's origin then sends it to each member only
- * once (protocol §25). Otherwise every member gossips the record.
+ * once (docs/internals/maps.md). Otherwise every member gossips the record.
  *
  * In both cases, a packet is encoded once for all its receivers. Records go out once per gossip interval, or at once
  * while the receivers are few and the SendBudget lasts.

@@ -1,0 +1,104 @@
+// @module-tag long
+import { describe, expect, it, vi } from 'vitest';
+import { Fleet } from '../../../scripts/sim/mass-start.ts';
+import { MassStart } from '../../../src/core/protocol/table/mass-start.ts';
+import { ringPosition } from '../../../src/core/util/ring.ts';
+import { STATUS } from '../../../src/core/wire/constants.ts';
+import { SWEEP, sweep } from '../../helpers/sweep.ts';
+
+/** A mass start needs more than 200. */
+const MEMBERS = 208;
+const JOINERS = 24;
+/** Consecutive members of the ring. */
+const NEIGHBOURS = Array.from({ length: MEMBERS }, (_, i) => `n${i}`)
+  .sort((a, b) => ringPosition(a) - ringPosition(b))
+  .slice(10, 20);
+
+/** Members have just joined on an overloaded machine, which has CPU to spare again. */
+async function started(seed, cores = 0.025) {
+  const fleet = new Fleet({ seed, members: MEMBERS, zones: 0, cores }).form('acquainted');
+  const { sim } = fleet;
+  const cpu = sim.shareCpu(cores);
+  await sim.runAsync(1000);
+  cpu.cores = 100;
+  for (let i = 0; i < JOINERS; i++) fleet.join(MEMBERS + i);
+  await sim.untilAsync(() => sim.isConverged(), 10_000);
+  await sim.runAsync(2000);
+  return fleet;
+}
+
+const untilDead = ({ sim }, names) =>
+  sim.untilAsync(
+    () =>
+      sim.up.every(({ engine, name }) =>
+        names.every((one) => one === name || engine.member(one)?.status === STATUS.dead),
+      ),
+    60_000,
+  );
+
+/** The members read nothing, but send heartbeats, as inline members do while their program reads the member lists. */
+function occupy({ sim }, names) {
+  sim.rule(({ to, kind }) => (kind === 'packet' && names.includes(to) ? 'drop' : undefined));
+  for (const name of names) vi.spyOn(sim.node(name).driver, 'accept').mockImplementation(() => {});
+}
+
+/** Returns what `measure` finds with the rules for the time after a mass start, and without them. */
+async function withAndWithout(measure) {
+  const result = await measure();
+  vi.spyOn(MassStart.prototype, 'isRecent', 'get').mockReturnValue(false);
+  return [result, await measure()];
+}
+
+describe.for(sweep([1], [1, 2, 3, 4]))('after a mass start (seed %i)', SWEEP, (seed) => {
+  it('members that only send heartbeats for three seconds stay alive, also if one of these is late', async () => {
+    const [deaths, without] = await withAndWithout(async () => {
+      const fleet = await started(seed);
+      occupy(fleet, NEIGHBOURS);
+      const resume = fleet.sim.rule(({ from }) => (from === NEIGHBOURS[0] ? 'drop' : undefined));
+      await fleet.sim.runAsync(300);
+      resume();
+      await fleet.sim.runAsync(2700);
+      // What these members conclude does not count, because inline members run no timers meanwhile.
+      return fleet.falseDeaths.filter((death) => !NEIGHBOURS.includes(death.split(':')[0])).length;
+    });
+    expect(deaths).toBe(0);
+    expect(without).toBeGreaterThan(0);
+  });
+
+  it.for([1, 2, 10])('%i neighbours that fall silent are detected as fast as otherwise', async (count) => {
+    const [tookMs, withoutMs] = await withAndWithout(async () => {
+      const fleet = await started(seed);
+      const names = NEIGHBOURS.slice(0, count);
+      for (const name of names) fleet.crash(name, false);
+      return untilDead(fleet, names);
+    });
+    expect(tookMs).toBeLessThanOrEqual(withoutMs + 100);
+  });
+
+  it.for([
+    ['a member that receives nothing', ({ sim }) => sim.rule(({ to }) => (to === 'n7' ? 'drop' : undefined))],
+    ['a paused process', ({ sim }) => sim.pause('n7', 60_000)],
+  ])('%s is detected as fast as otherwise', async ([, fail]) => {
+    const [tookMs, withoutMs] = await withAndWithout(async () => {
+      const fleet = await started(seed);
+      fail(fleet);
+      return untilDead(fleet, ['n7']);
+    });
+    expect(tookMs).toBeLessThanOrEqual(withoutMs + 100);
+  });
+
+  it('a member that goes on sending only heartbeats is declared dead', async () => {
+    const fleet = await started(seed);
+    occupy(fleet, ['n7']);
+    expect(await untilDead(fleet, ['n7'])).toBeLessThan(12_000);
+  });
+
+  it('without overload, such a member is detected as fast as otherwise', async () => {
+    const [tookMs, withoutMs] = await withAndWithout(async () => {
+      const fleet = await started(seed, 100);
+      occupy(fleet, ['n7']);
+      return untilDead(fleet, ['n7']);
+    });
+    expect(tookMs).toBe(withoutMs);
+  });
+});
