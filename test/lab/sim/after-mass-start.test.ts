@@ -9,18 +9,13 @@ import { SWEEP, sweep } from '../../helpers/sweep.ts';
 /** A mass start needs more than 200. */
 const MEMBERS = 208;
 const JOINERS = 24;
-/** Consecutive members of the ring. */
-const NEIGHBOURS = Array.from({ length: MEMBERS }, (_, i) => `n${i}`)
-  .sort((a, b) => ringPosition(a) - ringPosition(b))
-  .slice(10, 20);
+/** The members in the order of the ring. */
+const NEIGHBOURS = Array.from({ length: MEMBERS }, (_, i) => `n${i}`).sort((a, b) => ringPosition(a) - ringPosition(b));
+const BUSY = NEIGHBOURS.slice(10, 20);
 
-/** Members have just joined on an overloaded machine, which has CPU to spare again. */
-async function started(seed, cores = 0.025) {
-  const fleet = new Fleet({ seed, members: MEMBERS, zones: 0, cores }).form('acquainted');
+async function started(seed) {
+  const fleet = new Fleet({ seed, members: MEMBERS, zones: 0, cores: 1 }).form('acquainted');
   const { sim } = fleet;
-  const cpu = sim.shareCpu(cores);
-  await sim.runAsync(1000);
-  cpu.cores = 100;
   for (let i = 0; i < JOINERS; i++) fleet.join(MEMBERS + i);
   await sim.untilAsync(() => sim.isConverged(), 10_000);
   await sim.runAsync(2000);
@@ -53,19 +48,19 @@ describe.for(sweep([1], [1, 2, 3, 4]))('after a mass start (seed %i)', SWEEP, (s
   it('members that only send heartbeats for three seconds stay alive, also if one of these is late', async () => {
     const [deaths, without] = await withAndWithout(async () => {
       const fleet = await started(seed);
-      occupy(fleet, NEIGHBOURS);
-      const resume = fleet.sim.rule(({ from }) => (from === NEIGHBOURS[0] ? 'drop' : undefined));
+      occupy(fleet, BUSY);
+      const resume = fleet.sim.rule(({ from }) => (from === BUSY[0] ? 'drop' : undefined));
       await fleet.sim.runAsync(300);
       resume();
       await fleet.sim.runAsync(2700);
       // What these members conclude does not count, because inline members run no timers meanwhile.
-      return fleet.falseDeaths.filter((death) => !NEIGHBOURS.includes(death.split(':')[0])).length;
+      return fleet.falseDeaths.filter((death) => !BUSY.includes(death.split(':')[0])).length;
     });
     expect(deaths).toBe(0);
     expect(without).toBeGreaterThan(0);
   });
 
-  it.for([1, 2, 10])('%i neighbours that fall silent are detected as fast as otherwise', async (count) => {
+  it.for([1, 2, 10, 100])('%i neighbours that fall silent are detected as fast as otherwise', async (count) => {
     const [tookMs, withoutMs] = await withAndWithout(async () => {
       const fleet = await started(seed);
       const names = NEIGHBOURS.slice(0, count);
@@ -93,9 +88,10 @@ describe.for(sweep([1], [1, 2, 3, 4]))('after a mass start (seed %i)', SWEEP, (s
     expect(await untilDead(fleet, ['n7'])).toBeLessThan(12_000);
   });
 
-  it('without overload, such a member is detected as fast as otherwise', async () => {
+  it('ten seconds later, such a member is detected as fast as otherwise', async () => {
     const [tookMs, withoutMs] = await withAndWithout(async () => {
-      const fleet = await started(seed, 100);
+      const fleet = await started(seed);
+      await fleet.sim.runAsync(12_000);
       occupy(fleet, ['n7']);
       return untilDead(fleet, ['n7']);
     });

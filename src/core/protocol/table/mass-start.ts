@@ -80,12 +80,13 @@ export class MassStart implements MassStartView {
   }
 
   /**
-   * True shortly after many members have started on overloaded machines. Their programs then read the whole member list
-   * or registry, which keeps inline members from answering, but not from sending heartbeats (see ThreadHeartbeats).
+   * True shortly after many members have started, or after the overload that followed. Their programs then read whole
+   * lists, which keeps inline members from answering, but not from sending heartbeats (see ThreadHeartbeats).
    */
   get isRecent(): boolean {
     const { nowMs, calmMs } = this.#parts.timers;
-    return nowMs - Math.max(this.#joinedMs, this.#expectedMs) < CALM_MS && calmMs < CALM_MS && this.#mayHold;
+    const sinceMs = nowMs - Math.max(this.#joinedMs, this.#expectedMs);
+    return sinceMs < AFTERMATH_MS && Math.min(sinceMs, calmMs) < CALM_MS && this.#mayHold;
   }
 
   /**
