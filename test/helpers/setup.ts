@@ -8,5 +8,7 @@ afterEach(({ task }) => {
   if (!task.concurrent) endPendingCalls();
   vi.useRealTimers();
   vi.restoreAllMocks();
+  // Vitest keeps every spy, and its recorded calls would keep whole simulations in memory.
+  vi.clearAllMocks();
   vi.unstubAllGlobals();
 });
