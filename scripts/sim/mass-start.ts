@@ -17,6 +17,8 @@ export interface Setting {
   readonly cores: number;
   /** The share of packets that are lost. */
   readonly loss?: number;
+  /** The members follow the rules for `thread: 'inline'`. */
+  readonly isInline?: boolean;
 }
 
 export class Fleet {
@@ -108,8 +110,9 @@ export class Fleet {
   }
 
   #add(index: number, seeds: readonly string[]): ReturnType<Simulation['addNode']> {
-    const { zones } = this.#setting;
-    return this.sim.addNode(`n${index}`, { seeds, zone: zones > 0 ? `z${index % zones}` : undefined });
+    const { isInline, zones } = this.#setting;
+    const zone = zones > 0 ? `z${index % zones}` : undefined;
+    return this.sim.addNode(`n${index}`, { seeds, zone, tuning: isInline ? { isInline } : undefined });
   }
 }
 

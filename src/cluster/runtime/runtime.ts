@@ -156,7 +156,7 @@ export class NodeRuntime {
       this.#keyring.useCiphers(chooseBackend(backend.name).createCipher);
       this.#jobs.start(backend.name, this.#settings.workerFile);
       this.#engine = new GossipEngine(
-        { ...config, memberLog: changes, heartbeats: this.#keepHeartbeats(config) },
+        { ...config, isInline: !this.#shared, memberLog: changes, heartbeats: this.#keepHeartbeats(config) },
         kernels,
       );
       this.#members = SharedTableReader.of(kernels);

@@ -119,7 +119,7 @@ export function makeParts(config: EngineConfig, kernels: EngineKernels, emit: (e
     unverified,
     scope,
     joinBurst,
-    massStart: new MassStart({ timers, members, scope, host }),
+    massStart: new MassStart({ config, timers, members, scope, host }),
     timers,
     prng,
     awareness,

@@ -4,7 +4,13 @@ import { MassStart } from '../../../src/core/protocol/table/mass-start.ts';
 /** A member whose timers are 500 ms late, and which sees 16 announcements after two seconds of that. */
 function overloaded(count = 1000) {
   const timers = { nowMs: 100_000, isOverloaded: true, overloadedForMs: 2000 };
-  const massStart = new MassStart({ timers, members: { count }, scope: { memberCount: count }, host: { lagMs: 500 } });
+  const massStart = new MassStart({
+    config: {},
+    timers,
+    members: { count },
+    scope: { memberCount: count },
+    host: { lagMs: 500 },
+  });
   massStart.note(16);
   const pass = (ms) => {
     timers.nowMs += ms;

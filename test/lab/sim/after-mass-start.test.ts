@@ -1,7 +1,6 @@
 // @module-tag long
 import { describe, expect, it, vi } from 'vitest';
 import { Fleet } from '../../../scripts/sim/mass-start.ts';
-import { MassStart } from '../../../src/core/protocol/table/mass-start.ts';
 import { ringPosition } from '../../../src/core/util/ring.ts';
 import { STATUS } from '../../../src/core/wire/constants.ts';
 import { SWEEP, sweep } from '../../helpers/sweep.ts';
@@ -13,8 +12,8 @@ const JOINERS = 24;
 const NEIGHBOURS = Array.from({ length: MEMBERS }, (_, i) => `n${i}`).sort((a, b) => ringPosition(a) - ringPosition(b));
 const BUSY = NEIGHBOURS.slice(10, 20);
 
-async function started(seed) {
-  const fleet = new Fleet({ seed, members: MEMBERS, zones: 0, cores: 1 }).form('acquainted');
+async function started(seed, isInline) {
+  const fleet = new Fleet({ seed, members: MEMBERS, zones: 0, cores: 1, isInline }).form('acquainted');
   const { sim } = fleet;
   for (let i = 0; i < JOINERS; i++) fleet.join(MEMBERS + i);
   await sim.untilAsync(() => sim.isConverged(), 10_000);
@@ -37,17 +36,15 @@ function occupy({ sim }, names) {
   for (const name of names) vi.spyOn(sim.node(name).driver, 'accept').mockImplementation(() => {});
 }
 
-/** Returns what `measure` finds with the rules for the time after a mass start, and without them. */
-async function withAndWithout(measure) {
-  const result = await measure();
-  vi.spyOn(MassStart.prototype, 'isRecent', 'get').mockReturnValue(false);
-  return [result, await measure()];
-}
+/** Returns what `measure` finds among inline members, and among members with a thread of their own. */
+const withAndWithout = async (seed, measure) => [
+  await measure(await started(seed, true)),
+  await measure(await started(seed, false)),
+];
 
-describe.for(sweep([1], [1, 2, 3, 4]))('after a mass start (seed %i)', SWEEP, (seed) => {
+describe.for(sweep([1], [1, 2, 3, 4]))('inline members after a mass start (seed %i)', SWEEP, (seed) => {
   it('members that only send heartbeats for three seconds stay alive, also if one of these is late', async () => {
-    const [deaths, without] = await withAndWithout(async () => {
-      const fleet = await started(seed);
+    const [deaths, without] = await withAndWithout(seed, async (fleet) => {
       occupy(fleet, BUSY);
       const resume = fleet.sim.rule(({ from }) => (from === BUSY[0] ? 'drop' : undefined));
       await fleet.sim.runAsync(300);
@@ -60,9 +57,8 @@ describe.for(sweep([1], [1, 2, 3, 4]))('after a mass start (seed %i)', SWEEP, (s
     expect(without).toBeGreaterThan(0);
   });
 
-  it.for([1, 2, 10, 100])('%i neighbours that fall silent are detected as fast as otherwise', async (count) => {
-    const [tookMs, withoutMs] = await withAndWithout(async () => {
-      const fleet = await started(seed);
+  it.for([1, 2, 10, 150])('%i neighbours that fall silent are detected as fast as otherwise', async (count) => {
+    const [tookMs, withoutMs] = await withAndWithout(seed, async (fleet) => {
       const names = NEIGHBOURS.slice(0, count);
       for (const name of names) fleet.crash(name, false);
       return untilDead(fleet, names);
@@ -74,23 +70,30 @@ describe.for(sweep([1], [1, 2, 3, 4]))('after a mass start (seed %i)', SWEEP, (s
     ['a member that receives nothing', ({ sim }) => sim.rule(({ to }) => (to === 'n7' ? 'drop' : undefined))],
     ['a paused process', ({ sim }) => sim.pause('n7', 60_000)],
   ])('%s is detected as fast as otherwise', async ([, fail]) => {
-    const [tookMs, withoutMs] = await withAndWithout(async () => {
-      const fleet = await started(seed);
+    const [tookMs, withoutMs] = await withAndWithout(seed, async (fleet) => {
       fail(fleet);
       return untilDead(fleet, ['n7']);
     });
     expect(tookMs).toBeLessThanOrEqual(withoutMs + 100);
   });
 
+  it('a minority that is cut off notices that as fast as otherwise', async () => {
+    const [tookMs, withoutMs] = await withAndWithout(seed, ({ sim, falseDeaths }) => {
+      const minority = ['n7', 'n8', 'n9'];
+      sim.partition(minority);
+      return sim.untilAsync(() => falseDeaths.some((death) => minority.includes(death.split(':')[0])), 30_000);
+    });
+    expect(tookMs).toBeLessThanOrEqual(withoutMs + 100);
+  });
+
   it('a member that goes on sending only heartbeats is declared dead', async () => {
-    const fleet = await started(seed);
+    const fleet = await started(seed, true);
     occupy(fleet, ['n7']);
     expect(await untilDead(fleet, ['n7'])).toBeLessThan(12_000);
   });
 
   it('ten seconds later, such a member is detected as fast as otherwise', async () => {
-    const [tookMs, withoutMs] = await withAndWithout(async () => {
-      const fleet = await started(seed);
+    const [tookMs, withoutMs] = await withAndWithout(seed, async (fleet) => {
       await fleet.sim.runAsync(12_000);
       occupy(fleet, ['n7']);
       return untilDead(fleet, ['n7']);

@@ -118,6 +118,8 @@ export interface EngineConfig extends TuningValues {
    * in place of member events. Default none.
    */
   readonly memberLog?: MemberLog | undefined;
+  /** @internal True when the engine runs on the program's thread. */
+  readonly isInline?: boolean | undefined;
 }
 
 export interface MemberLog {
@@ -212,6 +214,7 @@ export function inOneShape(config: EngineConfig): EngineConfig {
     sharesProcess: config.sharesProcess,
     heartbeats: config.heartbeats,
     memberLog: config.memberLog,
+    isInline: config.isInline,
     compression: config.compression,
     verifyOutgoing: config.verifyOutgoing,
     retransmitMult: config.retransmitMult,

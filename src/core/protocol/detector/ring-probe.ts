@@ -98,7 +98,7 @@ export class RingProbe extends Ping<ProbeParts> {
   /** After a mass start, the probe of a successor ends as soon as no heartbeat is missing any more. */
   override isCurrent(status?: number): boolean {
     if (!super.isCurrent(status)) return false;
-    return this.#isSecondProbe || !this.port.context.massStart.isRecent || !this.#ring.isSatisfied(this);
+    return this.#isSecondProbe || !this.port.context.massStart.trustsHeartbeats || !this.#ring.isSatisfied(this);
   }
 
   override onAck(nowMs: number, ext: number): void {

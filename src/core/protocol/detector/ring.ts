@@ -188,11 +188,12 @@ export class Ring {
     return slot === this.#successor.slot && nowMs <= heardMs + ringIntervalMs + graceMs;
   }
 
-  /** True when the probed member owes us no heartbeat any more: one has arrived, or a nearer member is our successor. */
+  /** True when a heartbeat has arrived since the probe began: from the probed member, or from a nearer successor. */
   isSatisfied({ slot, startMs }: RingProbe): boolean {
     if (slot === this.#heartbeatSlot && this.#heartbeatMs > startMs) return true;
-    if (slot === this.#successor.slot) return this.heartbeats.heardMs > startMs;
-    return this.#successor.distance < ringDistance(this.#position, this.#context.members.ringPosition(slot));
+    const distance = ringDistance(this.#position, this.#context.members.ringPosition(slot));
+    const { heartbeats } = this;
+    return this.#successor.distance <= distance && heartbeats.hasHeard(this.#successor) && heartbeats.heardMs > startMs;
   }
 
   onAck(nowMs: number, probe: RingProbe, isForwarded: boolean): void {

@@ -192,7 +192,7 @@ export class RoundRobinProbe extends Ping<ProbeParts> {
    * tell that from a frozen process, by its heartbeats.
    */
   get #isLeftToRing(): boolean {
-    return this.#isConnected && this.port.context.massStart.isRecent && this.#isOnRing;
+    return this.#isConnected && this.port.context.massStart.trustsHeartbeats && this.#isOnRing;
   }
 
   /**

@@ -22,6 +22,7 @@ const AFTERMATH_MS = 60_000;
 type Change = { readonly kind: number; readonly flags: number };
 
 interface MassStartParts {
+  readonly config: { readonly isInline?: boolean | undefined };
   readonly timers: Timers;
   readonly members: { readonly count: number };
   readonly scope: { readonly memberCount: number };
@@ -80,10 +81,11 @@ export class MassStart implements MassStartView {
   }
 
   /**
-   * True shortly after many members have started, or after the overload that followed. Their programs then read whole
-   * lists, which keeps inline members from answering, but not from sending heartbeats (see ThreadHeartbeats).
+   * True at an inline member shortly after many members have started, or after the overload that followed. Programs then
+   * read whole lists, which keeps inline members from answering, but not from sending heartbeats (see ThreadHeartbeats).
    */
-  get isRecent(): boolean {
+  get trustsHeartbeats(): boolean {
+    if (!this.#parts.config.isInline) return false;
     const { nowMs, calmMs } = this.#parts.timers;
     const sinceMs = nowMs - Math.max(this.#joinedMs, this.#expectedMs);
     return sinceMs < AFTERMATH_MS && Math.min(sinceMs, calmMs) < CALM_MS && this.#mayHold;
