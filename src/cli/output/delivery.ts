@@ -28,6 +28,15 @@ export function isStdoutGone(): boolean {
   return hasStdoutFailed;
 }
 
+/** On Windows, fstat() fails for some handles that can be written. */
+function isFile(fd: number): boolean {
+  try {
+    return fstatSync(fd).isFile();
+  } catch {
+    return false;
+  }
+}
+
 /** Call this before the first output. */
 export function watchOutput(): void {
   process.stdout.on('error', onStdoutError);
@@ -37,7 +46,7 @@ export function watchOutput(): void {
     isStdoutGone();
     if (code === 0 && hasLostOutput) process.exitCode = EXIT_FAILED;
   });
-  if (!fstatSync(process.stdout.fd).isFile()) return;
+  if (!isFile(process.stdout.fd)) return;
   // Node ignores that a file has taken only a part of a write, as it does when the disk fills up.
   process.stdout._write = (chunk: Buffer, _encoding, done) => {
     try {
