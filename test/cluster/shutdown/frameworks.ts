@@ -41,7 +41,9 @@ const TWO_SERVERS = `
   const [{ Server }, { createAdapter }] = [await load('socket.io'), await import('hearsay/socket.io')];
   const server = await listen(http.createServer());
   const io = new Server(server, { adapter: createAdapter(cluster) });
-  const other = new Server({ adapter: createAdapter(await start('b')) });
+  const b = await start('b');
+  while (!cluster.member('b')) await sleep(10);
+  const other = new Server({ adapter: createAdapter(b) });
   other.on('hello', (ack) => ack(0));
   while ((await io.serverSideEmitWithAck('hello')).length === 0) await sleep(10);`;
 
