@@ -9,7 +9,9 @@ import { SWEEP, sweep } from '../../helpers/sweep.ts';
 const MEMBERS = 208;
 const JOINERS = 24;
 /** The members in the order of the ring. */
-const NEIGHBOURS = Array.from({ length: MEMBERS }, (_, i) => `n${i}`).sort((a, b) => ringPosition(a) - ringPosition(b));
+const NEIGHBOURS = Array.from({ length: MEMBERS }, (_, i) => `n${i}`).sort(
+  (a, b) => ringPosition(Buffer.from(a)) - ringPosition(Buffer.from(b)),
+);
 const BUSY = NEIGHBOURS.slice(10, 20);
 
 async function started(seed, isInline) {

@@ -2,8 +2,10 @@
 import { describe, expect, it, vi } from 'vitest';
 import { Fleet, SERVICE } from '../../../scripts/sim/mass-start.ts';
 import { Timers } from '../../../src/core/protocol/base/timers.ts';
+import { RingProbe } from '../../../src/core/protocol/detector/ring-probe.ts';
 import { HeldStarts } from '../../../src/core/protocol/fast/held-starts.ts';
 import { MassStart } from '../../../src/core/protocol/table/mass-start.ts';
+import { ringPosition } from '../../../src/core/util/ring.ts';
 import { STATUS } from '../../../src/core/wire/constants.ts';
 import { SWEEP, sweep } from '../../helpers/sweep.ts';
 
@@ -13,6 +15,8 @@ const SCARCE_CORES = 0.1;
 const AMPLE_CORES = 100;
 /** A leader holds an announcement for at least this long, ms. */
 const HELD_MS_MIN = 400;
+/** Without overload, a mass start ends this long after its last announcement, ms. */
+const END_MS = 2000;
 const SEEDS = sweep([1], [1, 2, 3, 4, 5, 6]);
 const ENDS = [
   ['crashes', true],
@@ -105,7 +109,8 @@ describe.for(SEEDS)('a mass start (seed %i)', SWEEP, (seed) => {
     async (change) => {
       const { fleet, sim, own, untilEstablished } = await inMassStart(seed);
       const fromMs = sim.nowMs;
-      await fleet.registryOf('n204').register({ name: 'first', port: 1 });
+      const newcomers = names(200, MEMBERS);
+      await Promise.all(newcomers.map((name) => fleet.registryOf(name).register({ name: 'first', port: 1 })));
       if (change === 'a registration') {
         await fleet.registryOf('n1').register({ name: 'new', port: 1 });
         await untilEstablished((registry) => registry.instances('new').length === 1);
@@ -117,20 +122,36 @@ describe.for(SEEDS)('a mass start (seed %i)', SWEEP, (seed) => {
         await untilEstablished((_, name) => sim.cluster(name).member('n1')?.tags.role === 'db');
       }
       expect(sim.nowMs - fromMs).toBeLessThan(HELD_MS_MIN);
-      // The change has overtaken the record of n204, which is held.
-      expect(names(0, 16).filter((name) => fleet.registryOf(name).instances('first').length === 0)).not.toEqual([]);
+      // The change has overtaken records of the newcomers, which are held.
+      const counts = names(0, 16).map((name) => fleet.registryOf(name).instances('first').length);
+      expect(Math.min(...counts)).toBeLessThan(newcomers.length);
     },
   );
 
-  it.for(ENDS)('after the overload, detects as fast as otherwise that a member %s', async ([, closeSockets]) => {
+  it('after the overload, detects as fast as otherwise that a member crashes', async () => {
     const untilAllKnow = async (isEnded: boolean): Promise<number> => {
       const { fleet } = await inMassStart(seed);
       if (isEnded) vi.spyOn(MassStart.prototype, 'isUnderWay', 'get').mockReturnValue(false);
-      fleet.crash('n7', closeSockets);
+      fleet.crash('n7', true);
       return untilDead(fleet, 'n7');
     };
     const [batchedMs, plainMs] = [await untilAllKnow(false), await untilAllKnow(true)];
     expect(batchedMs).toBeLessThanOrEqual(plainMs + 100);
+  });
+
+  // The time until the dead declaration would depend on the pauses that the member has announced during the overload.
+  it('after the overload, a silent member is probed by its predecessor when the mass start ends', async () => {
+    const { fleet, sim } = await inMassStart(seed);
+    const ring = names(0, MEMBERS).sort((a, b) => ringPosition(Buffer.from(a)) - ringPosition(Buffer.from(b)));
+    const predecessor = ring[ring.indexOf('n7') - 1];
+    const steps = vi.spyOn(RingProbe.prototype, 'onStep');
+    const isProbed = () =>
+      steps.mock.contexts.some(
+        ({ port: { context }, slot }) => context.config.name === predecessor && context.members.name(slot) === 'n7',
+      );
+    fleet.crash('n7', false);
+    expect(await sim.untilAsync(isProbed, 20_000)).toBeLessThan(END_MS + 500);
+    await untilDead(fleet, 'n7');
   });
 
   it('after the overload, detects as fast as otherwise that a newcomer falls silent', async () => {

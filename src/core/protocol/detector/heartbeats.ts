@@ -117,8 +117,7 @@ export class Heartbeats {
 
   /** How late a heartbeat may be, ms. */
   get graceMs(): number {
-    const { config, massStart } = this.#context;
-    return Math.max(heartbeatGraceMs(config, this.#lateness.timeoutMs(0)), massStart.unreadMs);
+    return heartbeatGraceMs(this.#context.config, this.#lateness.timeoutMs(0));
   }
 
   /** True while the HeartbeatOffload consumes our successor's heartbeats. The engine then hears only of late ones. */

@@ -7,7 +7,7 @@ import { areBothFast } from '../table/context.ts';
 import { pickedSlots } from '../table/table-fields.ts';
 import { noteAck, type ProbeParts } from './parts.ts';
 import { Ping } from './ping.ts';
-import { policyOf, probePauseMs, SWIM } from './policies.ts';
+import { announcedPauseMs, policyOf, probePauseMs, SWIM } from './policies.ts';
 import { isLateOnRoundRobin, lossyLinkMs, roundRobinProbeMs } from './timing.ts';
 import { ROUND_ROBIN_PROBE } from './transitions.ts';
 
@@ -130,12 +130,16 @@ export class RoundRobinProbe extends Ping<ProbeParts> {
    * afterwards, because a node that is cut off suspects members only through round-robin probes.
    */
   #waitsForPause(nowMs: number, lateMs: number): boolean {
-    const leftMs = probePauseMs(this.port.context, this.slot, false) - this.#waitedMs;
+    const { context } = this.port;
+    const leftMs = probePauseMs(context, this.slot, false) - this.#waitedMs;
     if (leftMs <= 0) return false;
-    this.#waitedMs += leftMs;
-    this.stepAt(nowMs + leftMs);
+    // The lag of a mass start may end meanwhile, so wait for that in steps.
+    const stepMs = Math.max(announcedPauseMs(context, this.slot) - this.#waitedMs, context.config.probeTimeoutMs);
+    const waitMs = Math.min(leftMs, stepMs);
+    this.#waitedMs += waitMs;
+    this.stepAt(nowMs + waitMs);
     // The end must stay as far behind the step as it was.
-    this.endAt(this.endMs + lateMs + leftMs);
+    this.endAt(this.endMs + lateMs + waitMs);
     return true;
   }
 
