@@ -64,6 +64,11 @@ export function probePauseMs(context: Context, slot: number, owesHeartbeat: bool
   return Math.max(roundTripMs, announcedPauseMs(context, slot));
 }
 
+/** How much of probePauseMs() a probe may wait in one step, ms. The lag of a mass start may end meanwhile. */
+export function pauseStepMs(context: Context, slot: number, waitedMs: number): number {
+  return Math.max(announcedPauseMs(context, slot) - waitedMs, context.config.probeTimeoutMs);
+}
+
 /**
  * How long an indirect prober waits for the target's ack before it sends a nack, ms. `slot` is the target's slot, or -1
  * when the target is not a known member.

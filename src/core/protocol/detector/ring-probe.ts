@@ -5,7 +5,7 @@ import { pickedSlots } from '../table/table-fields.ts';
 import type { MajorityPoll } from './majority-poll.ts';
 import { noteAck, type ProbeParts } from './parts.ts';
 import { NACKS_NEEDED, Ping } from './ping.ts';
-import { probePauseMs } from './policies.ts';
+import { pauseStepMs, probePauseMs } from './policies.ts';
 import {
   confirmingMs,
   confirmingStepMs,
@@ -50,6 +50,8 @@ export class RingProbe extends Ping<ProbeParts> {
   isSkipped = false;
   /** The part of the member's announced pauses for which this probe, or the one before it, has waited, ms. */
   #waitedMs: number;
+  /** How much longer it waits before it repeats the ping, ms. */
+  #untilPingMs = 0;
   readonly #ring: Ring;
   /** True when the member is not our successor, so that a failed round-robin probe has started this one. */
   readonly #isSecondProbe: boolean;
@@ -147,12 +149,14 @@ export class RingProbe extends Ping<ProbeParts> {
     const leftMs = probePauseMs(context, this.slot, owesHeartbeat) - this.#waitedMs;
     if (leftMs <= 0) return false;
     if (this.stage === 'direct') this.#take('overload');
-    else {
+    else if (this.#untilPingMs === 0) {
       this.send(false);
       // The member does not watch its own successor while it is paused.
       if (!this.isSkipped) this.#ring.skip(nowMs, this);
     }
-    const waitMs = Math.min(leftMs, pausedPingMs(context.config, this.#waitedMs));
+    this.#untilPingMs ||= Math.min(leftMs, pausedPingMs(context.config, this.#waitedMs));
+    const waitMs = Math.min(leftMs, this.#untilPingMs, pauseStepMs(context, this.slot, this.#waitedMs));
+    this.#untilPingMs -= waitMs;
     this.#waitedMs += waitMs;
     this.stepAt(nowMs + waitMs);
     this.endAt(this.endMs + lateMs + waitMs);

@@ -7,7 +7,7 @@ import { areBothFast } from '../table/context.ts';
 import { pickedSlots } from '../table/table-fields.ts';
 import { noteAck, type ProbeParts } from './parts.ts';
 import { Ping } from './ping.ts';
-import { announcedPauseMs, policyOf, probePauseMs, SWIM } from './policies.ts';
+import { pauseStepMs, policyOf, probePauseMs, SWIM } from './policies.ts';
 import { isLateOnRoundRobin, lossyLinkMs, roundRobinProbeMs } from './timing.ts';
 import { ROUND_ROBIN_PROBE } from './transitions.ts';
 
@@ -133,9 +133,7 @@ export class RoundRobinProbe extends Ping<ProbeParts> {
     const { context } = this.port;
     const leftMs = probePauseMs(context, this.slot, false) - this.#waitedMs;
     if (leftMs <= 0) return false;
-    // The lag of a mass start may end meanwhile, so wait for that in steps.
-    const stepMs = Math.max(announcedPauseMs(context, this.slot) - this.#waitedMs, context.config.probeTimeoutMs);
-    const waitMs = Math.min(leftMs, stepMs);
+    const waitMs = Math.min(leftMs, pauseStepMs(context, this.slot, this.#waitedMs));
     this.#waitedMs += waitMs;
     this.stepAt(nowMs + waitMs);
     // The end must stay as far behind the step as it was.
