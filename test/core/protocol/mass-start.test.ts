@@ -16,34 +16,27 @@ function overloaded(count = 1000) {
     timers.nowMs += ms;
     timers.overloadedForMs += ms;
   };
-  return { massStart, timers, pass };
+  return { massStart, pass };
 }
 
 it('200 members have no mass start', () => {
   const { massStart } = overloaded(200);
-  expect([massStart.isUnderWay, massStart.unreadMs]).toEqual([false, 0]);
+  expect([massStart.isUnderWay, massStart.roundTripMs]).toEqual([false, 0]);
 });
 
-it('a mass failure ends the batches, but timeouts still follow the lag', () => {
+it('a mass failure ends a mass start, although announcements and batches go on', () => {
   const { massStart } = overloaded();
-  expect(massStart.isUnderWay).toBe(true);
+  expect([massStart.isUnderWay, massStart.roundTripMs]).toEqual([true, 6000]);
   massStart.noteMassFailure();
   massStart.note(16);
   massStart.noteBatch();
-  expect([massStart.isUnderWay, massStart.unreadMs]).toEqual([false, 2000]);
+  expect([massStart.isUnderWay, massStart.roundTripMs]).toEqual([false, 0]);
 });
 
-it('timeouts follow the lag while the overload of a mass start lasts, for a minute at most', () => {
+it('under overload, a mass start ends 21 s after its last announcement', () => {
   const { massStart, pass } = overloaded();
-  pass(59_000);
-  expect([massStart.isUnderWay, massStart.unreadMs]).toEqual([false, 2000]);
-  pass(1000);
-  expect(massStart.unreadMs).toBe(0);
-});
-
-it('a later overload changes no timeout', () => {
-  const { massStart, timers, pass } = overloaded();
-  pass(30_000);
-  timers.overloadedForMs = 5000;
-  expect(massStart.unreadMs).toBe(0);
+  pass(20_999);
+  expect(massStart.isUnderWay).toBe(true);
+  pass(1);
+  expect([massStart.isUnderWay, massStart.roundTripMs]).toEqual([false, 0]);
 });

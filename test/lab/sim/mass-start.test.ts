@@ -15,8 +15,6 @@ const SCARCE_CORES = 0.1;
 const AMPLE_CORES = 100;
 /** A leader holds an announcement for at least this long, ms. */
 const HELD_MS_MIN = 400;
-/** Without overload, a mass start ends this long after its last announcement, ms. */
-const END_MS = 2000;
 const SEEDS = sweep([1], [1, 2, 3, 4, 5, 6]);
 const ENDS = [
   ['crashes', true],
@@ -24,6 +22,10 @@ const ENDS = [
 ] as const;
 
 const names = (from: number, to: number): string[] => Array.from({ length: to - from }, (_, i) => `n${from + i}`);
+
+const RING = names(0, MEMBERS).sort((a, b) => ringPosition(Buffer.from(a)) - ringPosition(Buffer.from(b)));
+/** The member that watches n7. */
+const PREDECESSOR = RING[RING.indexOf('n7') - 1];
 
 const formed = (seed: number): Fleet =>
   new Fleet({ seed, members: MEMBERS, zones: 0, cores: SCARCE_CORES }).form('acquainted');
@@ -140,17 +142,15 @@ describe.for(SEEDS)('a mass start (seed %i)', SWEEP, (seed) => {
   });
 
   // The time until the dead declaration would depend on the pauses that the member has announced during the overload.
-  it('after the overload, a silent member is probed by its predecessor when the mass start ends', async () => {
+  it('after the overload, a silent member is probed by its predecessor within a second', async () => {
     const { fleet, sim } = await inMassStart(seed);
-    const ring = names(0, MEMBERS).sort((a, b) => ringPosition(Buffer.from(a)) - ringPosition(Buffer.from(b)));
-    const predecessor = ring[ring.indexOf('n7') - 1];
     const steps = vi.spyOn(RingProbe.prototype, 'onStep');
     const isProbed = () =>
       steps.mock.contexts.some(
-        ({ port: { context }, slot }) => context.config.name === predecessor && context.members.name(slot) === 'n7',
+        ({ port: { context }, slot }) => context.config.name === PREDECESSOR && context.members.name(slot) === 'n7',
       );
     fleet.crash('n7', false);
-    expect(await sim.untilAsync(isProbed, 20_000)).toBeLessThan(END_MS + 500);
+    expect(await sim.untilAsync(isProbed, 20_000)).toBeLessThan(1000);
     await untilDead(fleet, 'n7');
   });
 
@@ -227,14 +227,27 @@ it('under overload, a lone registration is not held', async () => {
   expect(leaders.count()).toBe(0);
 });
 
-it('a round-robin probe ends in order when its wait grows with the lag, and its timers are late', async () => {
-  const { sim } = new Fleet({ seed: 1, members: 4, zones: 0, cores: 1 }).form('acquainted');
-  let roundTripMs = 0;
-  vi.spyOn(MassStart.prototype, 'roundTripMs', 'get').mockImplementation(() => (roundTripMs += 10));
-  sim.partition(['n0']);
-  for (let ms = 0; ms < 120_000; ms += 100) {
-    sim.pause('n0', 99);
-    sim.run(100);
-  }
-  expect(sim.cluster('n0').members()).toHaveLength(1);
-});
+it.for(ENDS)(
+  'on a throttled machine, a first map does not delay the detection of a member that %s',
+  async ([, closeSockets]) => {
+    const untilAllKnow = async (opensMap: boolean): Promise<number> => {
+      const fleet = formed(1);
+      const { sim } = fleet;
+      const throttle = async () => {
+        for (const { name } of sim.up) sim.pause(name, 400);
+        await sim.runAsync(420);
+      };
+      for (let round = 0; round < 8; round++) await throttle();
+      if (opensMap) sim.cluster(PREDECESSOR).map('settings');
+      for (let round = 0; round < 4; round++) await throttle();
+      fleet.crash('n7', closeSockets);
+      let rounds = 0;
+      for (; rounds < 100 && !sim.up.every(({ engine }) => engine.member('n7')?.status === STATUS.dead); rounds++)
+        await throttle();
+      return rounds;
+    };
+    const plainRounds = await untilAllKnow(false);
+    expect(plainRounds).toBeLessThan(100);
+    expect(await untilAllKnow(true)).toBeLessThanOrEqual(plainRounds);
+  },
+);

@@ -56,20 +56,6 @@ export function announcedPauseMs({ members }: Context, slot: number): number {
 }
 
 /**
- * How long a probe waits for a member before it asks others, ms. In a mass start members are busy and their lists
- * differ, so a member that does not owe us a heartbeat gets the time of a round trip. Its own predecessor watches it.
- */
-export function probePauseMs(context: Context, slot: number, owesHeartbeat: boolean): number {
-  const roundTripMs = owesHeartbeat ? 0 : Math.min(PAUSE_ALLOWANCES_MS[3], context.massStart.roundTripMs);
-  return Math.max(roundTripMs, announcedPauseMs(context, slot));
-}
-
-/** How much of probePauseMs() a probe may wait in one step, ms. The lag of a mass start may end meanwhile. */
-export function pauseStepMs(context: Context, slot: number, waitedMs: number): number {
-  return Math.max(announcedPauseMs(context, slot) - waitedMs, context.config.probeTimeoutMs);
-}
-
-/**
  * How long an indirect prober waits for the target's ack before it sends a nack, ms. `slot` is the target's slot, or -1
  * when the target is not a known member.
  */

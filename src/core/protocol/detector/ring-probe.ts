@@ -5,7 +5,7 @@ import { pickedSlots } from '../table/table-fields.ts';
 import type { MajorityPoll } from './majority-poll.ts';
 import { noteAck, type ProbeParts } from './parts.ts';
 import { NACKS_NEEDED, Ping } from './ping.ts';
-import { pauseStepMs, probePauseMs } from './policies.ts';
+import { announcedPauseMs } from './policies.ts';
 import {
   confirmingMs,
   confirmingStepMs,
@@ -28,7 +28,6 @@ const REMOTE_REQUESTS = 16;
 
 interface Ring {
   readonly successor: number;
-  readonly getsHeartbeats: boolean;
   /** The indirect prober that last reached a member that we could not reach directly. The next probe asks it first. */
   readonly lastProber: number | undefined;
   remoteAckMs: number;
@@ -50,12 +49,9 @@ export class RingProbe extends Ping<ProbeParts> {
   isSkipped = false;
   /** The part of the member's announced pauses for which this probe, or the one before it, has waited, ms. */
   #waitedMs: number;
-  /** How much longer it waits before it repeats the ping, ms. */
-  #untilPingMs = 0;
   readonly #ring: Ring;
   /** True when the member is not our successor, so that a failed round-robin probe has started this one. */
   readonly #isSecondProbe: boolean;
-  readonly #owesHeartbeat: boolean;
   /**
    * The number of indirect probers that we asked, and the number of nacks ("no answer for me either") that they sent.
    * Only probers with the fast profile are asked for a nack and counted, because the nacks of others would come too
@@ -76,7 +72,6 @@ export class RingProbe extends Ping<ProbeParts> {
     this.#waitedMs = waitedMs;
     this.#ring = ring;
     this.#isSecondProbe = slot !== ring.successor;
-    this.#owesHeartbeat = !this.#isSecondProbe && ring.getsHeartbeats;
     const { config, farthest, stats } = parts.context;
     const directMs = config.ringTimeoutMs + farthest.allowanceMs(slot);
     this.stepAt(this.startMs + directMs);
@@ -145,18 +140,15 @@ export class RingProbe extends Ping<ProbeParts> {
    */
   #waitsForPause(nowMs: number, lateMs: number): boolean {
     const { context } = this.port;
-    const owesHeartbeat = this.#owesHeartbeat && !this.#ring.hasHeartbeats(nowMs, this);
-    const leftMs = probePauseMs(context, this.slot, owesHeartbeat) - this.#waitedMs;
+    const leftMs = announcedPauseMs(context, this.slot) - this.#waitedMs;
     if (leftMs <= 0) return false;
     if (this.stage === 'direct') this.#take('overload');
-    else if (this.#untilPingMs === 0) {
+    else {
       this.send(false);
       // The member does not watch its own successor while it is paused.
       if (!this.isSkipped) this.#ring.skip(nowMs, this);
     }
-    this.#untilPingMs ||= Math.min(leftMs, pausedPingMs(context.config, this.#waitedMs));
-    const waitMs = Math.min(leftMs, this.#untilPingMs, pauseStepMs(context, this.slot, this.#waitedMs));
-    this.#untilPingMs -= waitMs;
+    const waitMs = Math.min(leftMs, pausedPingMs(context.config, this.#waitedMs));
     this.#waitedMs += waitMs;
     this.stepAt(nowMs + waitMs);
     this.endAt(this.endMs + lateMs + waitMs);
@@ -354,7 +346,7 @@ export class RingProbe extends Ping<ProbeParts> {
 
   /** Pings the member over a stream. A living member answers there even if its UDP is blocked or its socket is full. */
   #askByStream(nowMs: number, onSilence?: () => void): void {
-    const { config, farthest, massStart, reachability, stats, timers } = this.port.context;
+    const { config, farthest, reachability, stats, timers } = this.port.context;
     if (config.disableTcpPings) return;
     const report = (isAnswered: boolean): void => {
       if (!this.isCurrent() || this.#isAcked) return;
@@ -369,8 +361,7 @@ export class RingProbe extends Ping<ProbeParts> {
       this.#takeUnlessEnded('ack');
       this.#ring.onStreamAck(timers.nowMs, this);
     };
-    const waitMs = streamPingMs(farthest.allowanceMs(this.slot)) + massStart.unreadMs;
-    if (!this.#poll?.probeHost(report)) this.viaStream(nowMs + waitMs, report);
+    if (!this.#poll?.probeHost(report)) this.viaStream(nowMs + streamPingMs(farthest.allowanceMs(this.slot)), report);
   }
 
   #onStreamSilence(): void {

@@ -80,11 +80,6 @@ export class Ring {
     return this.#successor.slot;
   }
 
-  /** True when the last sign of life from our successor was a heartbeat, so that it takes us for its predecessor. */
-  get getsHeartbeats(): boolean {
-    return this.heartbeats.hasHeard(this.#successor) && this.heartbeats.heardMs >= this.#heardMs;
-  }
-
   start(nowMs: number): void {
     const { config, prng, self } = this.#context;
     if (!self.isFast) return;
@@ -125,19 +120,15 @@ export class Ring {
 
   checkSuccessor(nowMs: number, lateMs: number, wasPostponed: boolean): void {
     if (this.#sleeps(nowMs)) return;
-    const { awareness, config, massStart } = this.#context;
+    const { awareness, config } = this.#context;
     const { graceMs, heardMs, isTaken } = this.heartbeats;
     this.#skipped = 0;
     this.#heardMs = Math.max(this.#heardMs, heardMs);
     const intervalMs = scaledProbeIntervalMs(config.ringIntervalMs, awareness.score);
     const dueMs = this.#heardMs + intervalMs + graceMs;
-    const unreadMs = this.#heardMs + intervalMs + massStart.unreadMs - nowMs;
     if (nowMs < dueMs) {
       // `isTaken`: the HeartbeatOffload receives the heartbeats and reports a missed one itself, so we need no timer.
       if (!isTaken) this.watchAt(dueMs);
-    } else if (unreadMs > 0) {
-      // Wait in steps, because the lag may end meanwhile.
-      this.watchAt(nowMs + Math.min(unreadMs, intervalMs));
     } else if (lateMs > graceMs && !wasPostponed) this.watchAt(nowMs + graceMs, true);
     else {
       this.watchAt(nowMs + intervalMs);
@@ -189,8 +180,7 @@ export class Ring {
     if (slot === this.#tcpOnly?.slot && generation === this.#tcpOnly.generation) return true;
     if (slot === this.#heartbeatSlot && this.#heartbeatMs > startMs - ringIntervalMs) return true;
     const { graceMs, heardMs } = this.heartbeats;
-    const lateMs = Math.max(graceMs, this.#context.massStart.unreadMs);
-    return slot === this.#successor.slot && nowMs <= heardMs + ringIntervalMs + lateMs;
+    return slot === this.#successor.slot && nowMs <= heardMs + ringIntervalMs + graceMs;
   }
 
   /** True when a heartbeat has arrived since the probe began: from the probed member, or from a nearer successor. */

@@ -7,7 +7,7 @@ import { areBothFast } from '../table/context.ts';
 import { pickedSlots } from '../table/table-fields.ts';
 import { noteAck, type ProbeParts } from './parts.ts';
 import { Ping } from './ping.ts';
-import { pauseStepMs, policyOf, probePauseMs, SWIM } from './policies.ts';
+import { announcedPauseMs, policyOf, SWIM } from './policies.ts';
 import { isLateOnRoundRobin, lossyLinkMs, roundRobinProbeMs } from './timing.ts';
 import { ROUND_ROBIN_PROBE } from './transitions.ts';
 
@@ -108,7 +108,7 @@ export class RoundRobinProbe extends Ping<ProbeParts> {
         this.#finish(nowMs, false);
         return;
       }
-      if (this.#waitsForPause(nowMs, lateMs)) return;
+      if (this.#waitsForPause(nowMs)) return;
     } else if (this.#waitedMs > 0) {
       this.#take('outdated');
       stats.probesMoot++;
@@ -129,15 +129,12 @@ export class RoundRobinProbe extends Ping<ProbeParts> {
    * Spends the allowance for the member's pauses before anybody else is asked, as a ring probe does. The probe must go on
    * afterwards, because a node that is cut off suspects members only through round-robin probes.
    */
-  #waitsForPause(nowMs: number, lateMs: number): boolean {
-    const { context } = this.port;
-    const leftMs = probePauseMs(context, this.slot, false) - this.#waitedMs;
+  #waitsForPause(nowMs: number): boolean {
+    const leftMs = announcedPauseMs(this.port.context, this.slot) - this.#waitedMs;
     if (leftMs <= 0) return false;
-    const waitMs = Math.min(leftMs, pauseStepMs(context, this.slot, this.#waitedMs));
-    this.#waitedMs += waitMs;
-    this.stepAt(nowMs + waitMs);
-    // The end must stay as far behind the step as it was.
-    this.endAt(this.endMs + lateMs + waitMs);
+    this.#waitedMs += leftMs;
+    this.stepAt(nowMs + leftMs);
+    this.endAt(this.endMs + leftMs);
     return true;
   }
 

@@ -14,7 +14,7 @@ import type { AccusationChecks } from './accusation-checks.ts';
 import type { Investigations, RunningSuspicion } from './investigations.ts';
 import type { MajorityPoll, MajorityPolls } from './majority-poll.ts';
 import type { Ping } from './ping.ts';
-import { allowanceMs, announcedPauseMs, policyOf, probePauseMs } from './policies.ts';
+import { allowanceMs, announcedPauseMs, policyOf } from './policies.ts';
 import { DAMPED_MS, dampedMs, firstCheckMs, isLateOnRing, pollWaitMs, reminderMs, voteLookMs } from './timing.ts';
 import { SUSPICION } from './transitions.ts';
 
@@ -103,10 +103,9 @@ export class Suspicions implements SuspicionTimers {
 
   start(nowMs: number, slot: number, accuser: string, isOwn: boolean, isCorroborated: boolean): void {
     const { config, members, scope, stats, unverified, suspicionLog } = this.#context;
-    // In a mass start, the refutation needs a round trip between two lagging event loops.
-    const allowedMs = Math.max(allowanceMs(this.#context, slot), probePauseMs(this.#context, slot, false));
     const extraMs =
-      Math.max(0, allowedMs - (this.#next?.waitedMs ?? 0)) + (nowMs < this.#dampedUntilMs ? dampedMs(config) : 0);
+      Math.max(0, allowanceMs(this.#context, slot) - (this.#next?.waitedMs ?? 0)) +
+      (nowMs < this.#dampedUntilMs ? dampedMs(config) : 0);
     const n = scope.memberCount;
     // If the member is probably spoofed (see UnverifiedMembers), use a fixed duration that does not depend on
     // confirmations. Spoofing creates so many suspects that nobody would confirm this suspicion, and it would last for

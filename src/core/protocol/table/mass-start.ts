@@ -92,22 +92,12 @@ export class MassStart implements MassStartView {
   }
 
   /**
-   * How long a packet may lie unread in a socket, ms; 0 without a mass start. That is an iteration of the event loop,
-   * which takes about four times the average lateness of timers. A timeout that is shorter expires in every iteration,
-   * and the probes and repetitions would keep the iterations long. This cannot wait until the mass start is certain,
-   * because the announcements that would show it lie unread too.
+   * How long an answer may take, ms; 0 without a mass start. A packet may lie unread for an iteration of the event loop,
+   * which takes about four times the average lateness of timers, and an answer takes up to three iterations. Repetitions
+   * with a shorter timeout would keep the iterations long.
    */
-  get unreadMs(): number {
-    const { host, timers } = this.#parts;
-    const sinceMs = timers.nowMs - this.#expectedMs;
-    const isLikely =
-      sinceMs < AFTERMATH_MS && sinceMs - timers.overloadedForMs < CALM_MS && timers.isOverloaded && this.isPossible;
-    return isLikely || this.isUnderWay ? Math.floor(4 * host.lagMs) : 0;
-  }
-
-  /** How long an answer may take, ms; 0 without a mass start. */
   get roundTripMs(): number {
-    return 3 * this.unreadMs;
+    return this.isUnderWay ? 3 * Math.floor(4 * this.#parts.host.lagMs) : 0;
   }
 
   /** The earliest time at which the mass start may be over. */
@@ -149,10 +139,7 @@ export class MassStart implements MassStartView {
     this.#hasLasted = true;
   }
 
-  /**
-   * Ends the batches, because a mass failure needs prompt repairs. Timeouts still follow the lag, or a few false deaths
-   * would cause thousands.
-   */
+  /** Ends the batches, because a mass failure needs prompt repairs. */
   noteMassFailure(): void {
     this.#announcedMs = LONG_AGO_MS;
     this.#failedMs = this.#parts.timers.nowMs;

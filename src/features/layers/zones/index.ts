@@ -264,7 +264,7 @@ class ZoneWatch implements Layer {
   /** Marks a silent zone as unreachable. After FORGET_MS in that state, declares the zone's members dead. */
   #judge(nowMs: number, zone: string): void {
     const link = this.#linkTo(nowMs, zone);
-    if (!link.isLost && link.isSilent(nowMs - this.#port.massStart.roundTripMs)) this.#linkEpoch(nowMs, zone, link);
+    if (!link.isLost && link.isSilent(nowMs)) this.#linkEpoch(nowMs, zone, link);
     else if (link.isLost && nowMs - link.lostMs >= FORGET_MS) this.#zones.forget(zone);
   }
 
