@@ -251,3 +251,13 @@ it.for(ENDS)(
     expect(await untilAllKnow(true)).toBeLessThanOrEqual(plainRounds);
   },
 );
+
+it('a member that is cut off ends its round-robin probes in order when its timers are late', () => {
+  const { sim } = new Fleet({ seed: 1, members: 4, zones: 0, cores: 1 }).form('acquainted');
+  sim.partition(['n0']);
+  for (let ms = 0; ms < 120_000; ms += 100) {
+    sim.pause('n0', 99);
+    sim.run(100);
+  }
+  expect(sim.cluster('n0').members()).toHaveLength(1);
+});
