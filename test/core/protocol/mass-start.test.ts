@@ -3,9 +3,9 @@ import { MassStart } from '../../../src/core/protocol/table/mass-start.ts';
 
 /** A member whose timers are 500 ms late, and which sees 16 announcements after two seconds of that. */
 function overloaded(count = 1000) {
-  const timers = { nowMs: 100_000, isOverloaded: true, overloadedForMs: 2000 };
+  const timers = { nowMs: 100_000, isOverloaded: true, overloadedForMs: 2000, calmMs: 0 };
   const massStart = new MassStart({
-    config: {},
+    config: { isInline: true },
     timers,
     members: { count },
     scope: { memberCount: count },
@@ -21,7 +21,7 @@ function overloaded(count = 1000) {
 
 it('200 members have no mass start', () => {
   const { massStart } = overloaded(200);
-  expect([massStart.isUnderWay, massStart.roundTripMs]).toEqual([false, 0]);
+  expect([massStart.isUnderWay, massStart.trustsHeartbeats]).toEqual([false, false]);
 });
 
 it('a mass failure ends a mass start, although announcements and batches go on', () => {
@@ -30,7 +30,7 @@ it('a mass failure ends a mass start, although announcements and batches go on',
   massStart.noteMassFailure();
   massStart.note(16);
   massStart.noteBatch();
-  expect([massStart.isUnderWay, massStart.roundTripMs]).toEqual([false, 0]);
+  expect([massStart.isUnderWay, massStart.trustsHeartbeats]).toEqual([false, false]);
 });
 
 it('under overload, a mass start ends 21 s after its last announcement', () => {
@@ -38,5 +38,13 @@ it('under overload, a mass start ends 21 s after its last announcement', () => {
   pass(20_999);
   expect(massStart.isUnderWay).toBe(true);
   pass(1);
-  expect([massStart.isUnderWay, massStart.roundTripMs]).toEqual([false, 0]);
+  expect(massStart.isUnderWay).toBe(false);
+});
+
+it('under overload, an inline member trusts heartbeats for a minute after the last announcement', () => {
+  const { massStart, pass } = overloaded();
+  pass(59_999);
+  expect(massStart.trustsHeartbeats).toBe(true);
+  pass(1);
+  expect(massStart.trustsHeartbeats).toBe(false);
 });

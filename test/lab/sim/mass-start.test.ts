@@ -130,6 +130,32 @@ describe.for(SEEDS)('a mass start (seed %i)', SWEEP, (seed) => {
     },
   );
 
+  it('on a throttled machine that loses packets, a deregistration arrives within 1.5 s', async () => {
+    const fleet = formed(seed);
+    const { sim } = fleet;
+    const writers = names(0, 4);
+    const own = await Promise.all(writers.map((name) => fleet.registryOf(name).register({ name, port: 1 })));
+    for (const name of names(0, MEMBERS)) fleet.registryOf(name);
+    await sim.runAsync(15_000);
+    const leaders = watchLeaders();
+    sim.network.options.loss = 0.01;
+    const newcomers = names(8, MEMBERS);
+    const throttle = async (ms: number) => {
+      for (let left = ms; left > 0; left -= 100) {
+        for (const { name } of sim.up) sim.pause(name, 70);
+        void fleet.register(newcomers.splice(0, 2));
+        await sim.runAsync(100);
+      }
+    };
+    await throttle(3000);
+    expect(leaders.count()).toBeGreaterThan(0);
+    for (const [index, name] of writers.entries()) {
+      void own[index].close();
+      await throttle(1500);
+      expect(names(0, MEMBERS).filter((observer) => fleet.registryOf(observer).instances(name).length > 0)).toEqual([]);
+    }
+  });
+
   it('after the overload, detects as fast as otherwise that a member crashes', async () => {
     const untilAllKnow = async (isEnded: boolean): Promise<number> => {
       const { fleet } = await inMassStart(seed);

@@ -12,7 +12,7 @@ import { SliceLeaders } from './slice-leaders.ts';
 import { MASS_DEATHS_MIN } from './slice-pacing.ts';
 import { TwoHop } from './two-hop.ts';
 
-/** The deaths that we pass on are gossiped only while fewer than this many updates are queued. */
+/** The deaths of a mass failure are gossiped only while fewer than this many updates are queued. */
 const MASS_QUEUE_MAX = 16;
 
 /** What the fast profile needs of SWIM. */
@@ -70,7 +70,7 @@ export class FastPath implements UrgentPath {
     if (urgency === URGENCY.gonePassedOn) this.#noteGone(nowMs, count);
     const slice = this.leaders.isLeader ? ROUTE.slice : 0;
     if (urgency === URGENCY.own || urgency === URGENCY.joinOwn) return slice | ROUTE.leaders | ROUTE.gossip;
-    const needsGossip = !this.isRepaired || (urgency === URGENCY.gonePassedOn && this.#gossipsDeaths(nowMs));
+    const needsGossip = !this.isRepaired || (urgency === URGENCY.gonePassedOn && this.#isMassFailure(nowMs));
     return slice | (needsGossip ? ROUTE.gossip : 0);
   }
 
@@ -157,13 +157,13 @@ export class FastPath implements UrgentPath {
   }
 
   /**
-   * True when deaths are gossiped, in addition to being sent through the slice leaders, because RingRepair alone would
-   * be too slow. In a mass failure many leaders may be among the dead, and in a mass start repairs wait.
+   * True when many members have just died and the gossip queue is short. Deaths are then gossiped, in addition to being
+   * sent through the slice leaders. Many leaders may be among the dead, and RingRepair alone would be too slow to
+   * inform the members that they serve.
    */
-  #gossipsDeaths(nowMs: number): boolean {
-    const { massStart, scope, timers } = this.#context;
-    const isRepairSlow = this.#gone.isMany(nowMs, scope.memberCount, MASS_DEATHS_MIN) || massStart.isUnderWay;
-    return isRepairSlow && !timers.isOverloaded && this.#parts.queue.size < MASS_QUEUE_MAX;
+  #isMassFailure(nowMs: number): boolean {
+    const isMany = this.#gone.isMany(nowMs, this.#context.scope.memberCount, MASS_DEATHS_MIN);
+    return isMany && !this.#context.timers.isOverloaded && this.#parts.queue.size < MASS_QUEUE_MAX;
   }
 
   #noteGone(nowMs: number, count: number): void {

@@ -143,11 +143,6 @@ export class PushPull {
       this.#exchangeIn(nowMs, AWAITED_MS + this.#context.prng.below(AWAITED_MS));
       return;
     }
-    const { massStart, prng } = this.#context;
-    if (massStart.isUnderWay) {
-      this.#exchangeIn(nowMs, massStart.endMs - nowMs + prng.below(AWAITED_MS));
-      return;
-    }
     // Postpone the exchange under overload. The updates that we lack are then probably not lost but only delayed: they
     // may be in flight, or unread in the sockets of other members.
     if (this.#shedding.sheds(lateMs)) {

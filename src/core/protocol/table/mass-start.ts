@@ -45,7 +45,7 @@ export function isStart(change: Change): boolean {
 /**
  * Recognizes a mass start (protocol §24.13): during a lasting overload, many members of a large cluster announce that
  * they have maps, or register their first instances. Slice leaders then batch these announcements and the joins (see
- * HeldStarts), so the differences between neighbours need no repair.
+ * HeldStarts).
  */
 export class MassStart implements MassStartView {
   readonly #parts: MassStartParts;
@@ -92,17 +92,12 @@ export class MassStart implements MassStartView {
   }
 
   /**
-   * How long an answer may take, ms; 0 without a mass start. A packet may lie unread for an iteration of the event loop,
+   * How long an answer may take in a mass start, ms. A packet may lie unread for an iteration of the event loop,
    * which takes about four times the average lateness of timers, and an answer takes up to three iterations. Repetitions
    * with a shorter timeout would keep the iterations long.
    */
   get roundTripMs(): number {
-    return this.isUnderWay ? 3 * Math.floor(4 * this.#parts.host.lagMs) : 0;
-  }
-
-  /** The earliest time at which the mass start may be over. */
-  get endMs(): number {
-    return Math.max(this.#announcedMs + START_HELD_MS, this.#parts.timers.nowMs) + RELEASE_MS.usual;
+    return 3 * Math.floor(4 * this.#parts.host.lagMs);
   }
 
   /** Counts joins. Call this in each protocol period. */
@@ -139,7 +134,7 @@ export class MassStart implements MassStartView {
     this.#hasLasted = true;
   }
 
-  /** Ends the batches, because a mass failure needs prompt repairs. */
+  /** Ends the batches, because they would delay the repairs after a mass failure. */
   noteMassFailure(): void {
     this.#announcedMs = LONG_AGO_MS;
     this.#failedMs = this.#parts.timers.nowMs;
