@@ -2,6 +2,7 @@
 import { Cluster } from 'hearsay';
 import { describe, expect, test } from 'vitest';
 import { BASELINE, bench, SERF_BINARY, unique, until } from './harness.ts';
+import { message, RawSocket, TYPE } from './raw-packets.ts';
 import { SerfAgent } from './serf-agent.ts';
 
 const { cleanup } = bench();
@@ -24,6 +25,12 @@ const lists = (serf, name, status) =>
 const sees = (node, name, status) =>
   until(`${node.name} lists ${name} as ${status}`, WITHIN_MS, async () => node.member(name)?.status === status);
 
+/** The lines are in the message because a report shows the difference of two arrays only as their lengths. */
+function expectNoFailureOrError(serf) {
+  const lines = serf.log.filter((line) => /EventMemberFailed|\[ERR/.test(line));
+  expect(lines, `${serf.name} logged:\n${lines.join('\n')}\n`).toEqual([]);
+}
+
 describe.runIf(SERF_BINARY !== '' && !BASELINE)('serf: intents', () => {
   test('each life of a node ends as left and never as failed, also when it joins through one of ours', async () => {
     const first = await agent();
@@ -36,7 +43,23 @@ describe.runIf(SERF_BINARY !== '' && !BASELINE)('serf: intents', () => {
       await node.leave();
       for (const serf of agents) await lists(serf, name, 'left');
     }
-    for (const serf of agents) expect(serf.log.filter((line) => /EventMemberFailed|\[ERR/.test(line))).toEqual([]);
+    for (const serf of agents) expectNoFailureOrError(serf);
+  });
+
+  test('late gossip about the leave of one life does not fail the next', async () => {
+    const serf = await agent();
+    const earlier = await ours(serf.address);
+    const { name, incarnation } = earlier.self;
+    await earlier.leave();
+    await lists(serf, name, 'left');
+    const gossiper = await RawSocket.open();
+    cleanup.add(() => gossiper.close());
+    const leave = message(TYPE.dead, { Incarnation: incarnation, Node: name, From: name });
+    const gossip = setInterval(() => gossiper.send(serf.address, leave), 1);
+    cleanup.add(() => clearInterval(gossip));
+    await ours(serf.address, name);
+    await lists(serf, name, 'alive');
+    expectNoFailureOrError(serf);
   });
 
   test('force-leave of a living node is refuted, so that its crash is a failure', async () => {

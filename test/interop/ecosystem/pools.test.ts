@@ -34,7 +34,8 @@ test('in the pool of Consul each clean stop is a leave, which removes the node f
     await agent.stop();
     await Promise.all([consulLists('left'), inCatalog(false)]);
   }
-  expect(consul.log.filter((line) => /EventMemberFailed|\[(WARN|ERROR)\].*(serf|memberlist)/.test(line))).toEqual([]);
+  const problems = consul.log.filter((line) => /EventMemberFailed|\[(WARN|ERROR)\].*(serf|memberlist)/.test(line));
+  expect(problems, problems.join('\n')).toEqual([]);
 });
 
 test('Consul refuses a member of another datacenter, and one without the flag; the log says so', async () => {
