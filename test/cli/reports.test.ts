@@ -33,12 +33,15 @@ describe('behind a closed pipe', () => {
     expect(stderr).toMatch(pipe.startsWith('2') ? /^$/ : /^hearsay: p99 is \d+ ms, above the limit of 1 ms\n$/);
   });
 
-  test.each([LOAD_TEST, 'hearsay sim --trace -', 'hearsay --help', 'hearsay bench --round-ms 1000'])(
-    '%s ends quietly with 0',
-    async (line) => {
-      expect(await shell(`${line} | gone`)).toMatchObject({ code: 0, stderr: '' });
-    },
-  );
+  test.each([LOAD_TEST, 'hearsay sim --trace -', 'hearsay --help'])('%s ends quietly with 0', async (line) => {
+    expect(await shell(`${line} | gone`)).toMatchObject({ code: 0, stderr: '' });
+  });
+
+  test('hearsay bench ends quietly with 0', async () => {
+    const stderr = hasNative ? '' : expect.stringMatching(/^Only TypeScript is measured: .*\n$/);
+    const ended = await shell('HEARSAY_BACKEND=auto hearsay bench --round-ms 1000 | gone');
+    expect(ended).toMatchObject({ code: 0, stderr });
+  });
 });
 
 describe.runIf(existsSync('/dev/full'))('on a full disk', () => {

@@ -32,13 +32,10 @@ describe('a logger', () => {
 
   it('the logger gets joins, leaves and failures as info, and everything else as debug', LONG, async () => {
     const { logger, lines, of } = recorder();
-    const tuning = { probeIntervalMs: 100, probeTimeoutMs: 40, suspicionMult: 2 };
-    const a = await startNode('a', { tuning, logger });
+    const a = await startNode('a', { logger, tuning: { suspicionMaxTimeoutMult: 1 } });
     const joined = nextEvent(a, 'join', (member) => member.name === 'c');
-    const [b, c] = [
-      await startNode('b', { tuning, seeds: [a.self.address] }),
-      await startNode('c', { tuning, seeds: [a.self.address] }),
-    ];
+    const seeds = [a.self.address];
+    const [b, c] = [await startNode('b', { seeds }), await startNode('c', { seeds })];
     await joined;
     const updated = nextEvent(a, 'update');
     await b.setMeta('new');

@@ -1,17 +1,30 @@
 // @module-tag long
 // What the adapter sends while nothing happens, and whom it still counts, in virtual time.
+import { AsyncLocalStorage } from 'node:async_hooks';
 import { Simulation } from 'hearsay/sim';
 import { createAdapter } from 'hearsay/socket.io';
 import { MessageType } from 'socket.io-adapter';
-import { expect, test, vi } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { encodeBatch, entryOf, parseBatch } from '../../../src/extensions/socket-io/batch.ts';
 
 const ALL = { rooms: new Set(), except: new Set() };
 
+/** Test files share their process, so what earlier ones left running keeps the real timers, and is not counted. */
+function fakeOwnTimers() {
+  const real = { setTimeout, setInterval };
+  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'setInterval', 'clearInterval', 'performance', 'Date'] });
+  const fake = { setTimeout, setInterval };
+  const timers = new AsyncLocalStorage();
+  timers.enterWith(fake);
+  onTestFinished(() => timers.disable());
+  for (const name of Object.keys(real))
+    globalThis[name] = Object.assign((...args) => (timers.getStore() ?? real)[name](...args), fake[name]);
+  return (ms) => timers.run(fake, () => vi.advanceTimersByTime(ms));
+}
+
 /** n0 and n1 have a server with these namespaces. `sent` lists the namespaces of the messages of n0. */
 async function start(names: string[]) {
-  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'setInterval', 'clearInterval', 'performance', 'Date'] });
-  const sim = new Simulation({ seed: 1, profile: 'lan', tick: (ms) => vi.advanceTimersByTime(ms), tickMs: 50 });
+  const sim = new Simulation({ seed: 1, profile: 'lan', tick: fakeOwnTimers(), tickMs: 50 });
   sim.addNodes(3);
   sim.joinAll();
   await sim.runAsync(2000);
