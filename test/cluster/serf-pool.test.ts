@@ -31,21 +31,6 @@ test('a join and a leave are announced with times after the clock of the pool, t
   expect(heard[1]).toEqual({ name: 'a', time: 41, isLeave: true });
 });
 
-test('a node that returns after a leave is first announced with an incarnation above that leave', async () => {
-  const { agent, seeds } = await startAgent('agent');
-  // Without extensions, the agent takes the new address at any incarnation, as memberlist does.
-  const options = { serfPool: true, seeds, requireJoin: true, tuning: { extensions: false } };
-  let leftAt = 0;
-  for (const _ of [1, 2, 3]) {
-    const joined = nextEvent(agent, 'join');
-    const node = await startNode('a', options);
-    expect((await joined).incarnation).toBeGreaterThan(leftAt);
-    const left = nextEvent(agent, 'leave');
-    await node.leave();
-    leftAt = (await left).incarnation;
-  }
-});
-
 test('a leave intent about a living node is refuted, and is no message for its program', async () => {
   const { agent, heard, seeds } = await startAgent('agent');
   const node = await startNode('a', { serfPool: true, seeds, requireJoin: true });

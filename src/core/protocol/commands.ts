@@ -57,7 +57,7 @@ export class Commands {
       finish();
     }
     for (const address of addresses) {
-      this.#parts.pushPull.join(nowMs, { ip: address.ip.slice(), port: address.port }, (atMs, error) => {
+      this.#parts.pushPull.exchange(nowMs, { ip: address.ip.slice(), port: address.port }, true, (atMs, error) => {
         if (error === undefined) joined++;
         else problems.push(error);
         if (--pending > 0) return;

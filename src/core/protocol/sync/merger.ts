@@ -160,19 +160,6 @@ export class Merger {
     return this.#index(list, 1) === 1 ? this.#record.of(this.#context.kernels.stateCodec, 0) : undefined;
   }
 
-  /** The node state with our name in a push/pull, valid until the next merge; undefined when there is none. */
-  peekOwn(message: Uint8Array, head: PushPullHead): RecordView | undefined {
-    const { kernels, self } = this.#context;
-    const list = { states: message.subarray(head.nodesOffset, head.userStateOffset), at: 0, left: head.nodes };
-    while (list.left > 0) {
-      const nodes = this.#index(list, CHECK_NODES);
-      if (nodes < 0) break;
-      const i = nextNamed(kernels.stateCodec, 0, nodes, self.name);
-      if (i < nodes) return this.#record.of(kernels.stateCodec, i);
-    }
-    return undefined;
-  }
-
   /**
    * One turn: continues with the oldest list of the lowest rank, then with the next ones, until the points
    * are used up.

@@ -1,8 +1,6 @@
 import { PICK } from '../../kernels/contract.ts';
 import type { Address } from '../../util/address.ts';
-import { STATUS } from '../../wire/constants.ts';
 import { remoteErrorOf } from '../../wire/decode.ts';
-import { encodeDead, encodePushPullHeader } from '../../wire/messages.ts';
 import { type PushPullHead, parsePushPull } from '../../wire/stream-body.ts';
 import { pushPullScaleMs } from '../base/math.ts';
 import { countReject } from '../base/stats.ts';
@@ -10,7 +8,6 @@ import { TIMER } from '../base/timers.ts';
 import type { WantedState } from '../base/types.ts';
 import { SOURCE } from '../membership/cause.ts';
 import type { Membership } from '../membership/membership.ts';
-import { UPDATE_BYTES_MAX } from '../packets/direct-updates.ts';
 import type { Gate } from '../packets/gate.ts';
 import type { Streams } from '../packets/streams.ts';
 import type { Context } from '../table/context.ts';
@@ -19,8 +16,7 @@ import { Shedding } from '../table/shedding.ts';
 import { pickedSlot } from '../table/table-fields.ts';
 import type { Announcement, DeltaSync } from './delta-sync.ts';
 import { type MergeReport, Merger } from './merger.ts';
-import { HEADER_BYTES_MAX, StateDraft } from './state-draft.ts';
-import { isSerf } from './versions.ts';
+import { StateDraft } from './state-draft.ts';
 
 const NO_BYTES = new Uint8Array(0);
 /**
@@ -300,48 +296,6 @@ export class PushPull {
     if (slot >= 0) this.#onExchanged?.(nowMs, slot, isJoin);
   }
 
-  /**
-   * Joins through an address. Before its first join, a member of a Serf pool reads the list there without announcing
-   * itself, and refutes the leave of its previous process (protocol §9.7). memberlist takes the new address of a member
-   * that has left at any incarnation. Late gossip about that leave would then apply to us, and Serf would report it as
-   * our failure.
-   */
-  join(nowMs: number, to: Address, report: ExchangeReport): void {
-    const { config, members, self, stats } = this.#context;
-    if (this.hasJoined || !isSerf(self.vsn)) {
-      this.exchange(nowMs, to, true, report);
-      return;
-    }
-    this.#streams.start({
-      to,
-      expectsReply: true,
-      deadlineMs: nowMs + config.tcpTimeoutMs,
-      message: emptyState,
-      finish: (atMs, reply, error) => {
-        if (reply === undefined) {
-          // This counts as the failed join, so that a silent seed costs one timeout and not two.
-          stats.pushPullsStarted++;
-          stats.pushPullsFailed++;
-          report(atMs, error, members.aliveCount);
-          return;
-        }
-        this.#refuteEarlierLeave(atMs, reply);
-        this.exchange(atMs, to, true, report);
-      },
-    });
-  }
-
-  /** If this push/pull lists our name as left, applies that leave and nothing else. The table refutes it. */
-  #refuteEarlierLeave(nowMs: number, message: Uint8Array): void {
-    const head = parsePushPull(message);
-    const record = typeof head === 'number' ? undefined : this.#merger.peekOwn(message, head);
-    if (record?.status !== STATUS.left) return;
-    const { name } = this.#context.self;
-    const leave = new Uint8Array(UPDATE_BYTES_MAX);
-    const end = encodeDead(leave, 0, { incarnation: record.number, node: name, from: name });
-    this.#membership.learn(nowMs, [leave.subarray(0, end)]);
-  }
-
   /** Exchanges the full state with an address. `report` is called with the outcome. */
   exchange(nowMs: number, to: Address, join: boolean, report: ExchangeReport): void {
     const { config, members, stats } = this.#context;
@@ -446,12 +400,6 @@ export class PushPull {
   #intervalMs(): number {
     return pushPullScaleMs(this.#context.config.pushPullIntervalMs, this.#context.scope.memberCount);
   }
-}
-
-/** A push/pull without members. The receiver answers with its state, and learns nothing about us. */
-function emptyState(): Uint8Array {
-  const out = new Uint8Array(HEADER_BYTES_MAX);
-  return out.subarray(0, encodePushPullHeader(out, 0, { nodes: 0, userStateLength: 0, join: false }));
 }
 
 /**

@@ -11,7 +11,7 @@ const SLOTS_PER_TURN = 2048;
  * Bytes reserved for the type byte and header of a push/pull. They are written last, because they contain the number of
  * members.
  */
-export const HEADER_BYTES_MAX = 64;
+const HEADER_BYTES_MAX = 64;
 /**
  * The size limit of a state before compression. LZW can expand random bytes by up to 50 %, and a reader that uses
  * encryption accepts at most 20 MiB.

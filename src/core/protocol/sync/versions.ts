@@ -50,13 +50,9 @@ function speaks(speaker: Uint8Array, listener: Uint8Array, range: number): boole
   return spoken >= (listener[range] as number) && spoken <= (listener[range + 1] as number);
 }
 
-/** True for the version bytes of a member of a Serf pool. */
-export function isSerf([, , , min, max]: Uint8Array): boolean {
-  return min === SERF_VERSIONS.min && max === SERF_VERSIONS.max;
-}
-
-function advice(vsn: Uint8Array): string {
-  return isSerf(vsn) ? '. To join a pool of Serf or Consul, set `serfPool` (agent: --serf-pool)' : '';
+function advice([, , , min, max]: Uint8Array): string {
+  const isSerf = min === SERF_VERSIONS.min && max === SERF_VERSIONS.max;
+  return isSerf ? '. To join a pool of Serf or Consul, set `serfPool` (agent: --serf-pool)' : '';
 }
 
 function describe(vsn: Uint8Array): string {
