@@ -3,6 +3,7 @@ import { describe, expect, it, vi } from 'vitest';
 import { Fleet } from '../../../scripts/sim/mass-start.ts';
 import { ringPosition } from '../../../src/core/util/ring.ts';
 import { STATUS } from '../../../src/core/wire/constants.ts';
+import { Simulation } from '../../../src/lab/sim/simulation.ts';
 import { SWEEP, sweep } from '../../helpers/sweep.ts';
 
 /** A mass start needs more than 200. */
@@ -86,6 +87,19 @@ describe.for(sweep([1], [1, 2, 3, 4]))('inline members after a mass start (seed 
       return sim.untilAsync(() => falseDeaths.some((death) => minority.includes(death.split(':')[0])), 30_000);
     });
     expect(tookMs).toBeLessThanOrEqual(withoutMs + 100);
+  });
+
+  it('a member whose peers all freeze notices that as fast as otherwise', async () => {
+    const untilFirstDeath = (isInline) => {
+      const sim = new Simulation({ seed, tuning: { isInline } });
+      const others = sim.addNodes(210);
+      const { engine } = others.pop();
+      sim.acquaint();
+      sim.run(1500);
+      for (const { name } of others) sim.pause(name, 60_000);
+      return sim.untilAsync(() => others.some(({ name }) => engine.member(name).status === STATUS.dead), 30_000);
+    };
+    expect(await untilFirstDeath(true)).toBeLessThanOrEqual((await untilFirstDeath(false)) + 100);
   });
 
   it('a member that goes on sending only heartbeats is declared dead', async () => {

@@ -188,10 +188,11 @@ export class RoundRobinProbe extends Ping<ProbeParts> {
 
   /**
    * After a mass start, a silent member whose host accepts our connection is probably busy. Only its predecessor can
-   * tell that from a frozen process, by its heartbeats.
+   * tell that from a frozen process, by its heartbeats. Without a nack, nobody else may be left to do so.
    */
   get #isLeftToRing(): boolean {
-    return this.#isConnected && this.port.context.massStart.trustsHeartbeats && this.#isOnRing;
+    const { massStart } = this.port.context;
+    return this.#isConnected && this.#nacksReceived > 0 && massStart.trustsHeartbeats && this.#isOnRing;
   }
 
   /**
