@@ -14,6 +14,8 @@ export class MessageProgram {
   /** The members and the zones that its events have reported as alive and as lost. */
   readonly living = new Set<string>();
   readonly lostZones = new Set<string>();
+  /** When a listener last got a message of each member, ms. */
+  readonly heardMs = new Map<string, number>();
   /** How long the listeners take for a message, ms. */
   messageMs = 0;
   readonly #simulation: Simulation;
@@ -96,6 +98,7 @@ export class MessageProgram {
           new DataView(message.data.buffer, message.data.byteOffset).getUint32(0),
           message.topic,
         );
+        this.heardMs.set(message.from, this.#simulation.nowMs);
         this.#work();
       },
       { prefix: listener.isPrefix, onGap: () => ledger.gap(listener) },

@@ -231,7 +231,12 @@ class MessageTrial {
       await simulation.runAsync(200);
       const isKnown = slow.cluster.member(name)?.status === 'dead';
       await simulation.runAsync(EVENT_MS);
-      if (isKnown && slow.living.has(name)) throw new Error(`isolation: the death of ${name} waits behind messages`);
+      if (!isKnown || !slow.living.has(name)) return;
+      // One of its own may be in the backlog too, if it was sent again after an outage.
+      const dueMs = simulation.nowMs;
+      await simulation.untilAsync(() => !slow.living.has(name), SETTLE_MS);
+      if ((slow.heardMs.get(name) ?? 0) < dueMs)
+        throw new Error(`isolation: the death of ${name} waits behind messages`);
     });
     slow.messageMs = 0;
   }
