@@ -30,12 +30,17 @@ async function readBoth(scene) {
   return Promise.all([...responses.map((response) => text(response).catch(({ code }) => code)), scene.ending()]);
 }
 
-async function askTen(scene) {
+const CUTS_WEB_SOCKETS = 'warning: close[0] cuts off some: WebSocket';
+
+async function askTen(scene, optionalLine) {
   const clients = await Promise.all(Array.from({ length: 10 }, () => scene.webSocket()));
   for (const client of clients) client.send('question');
   const [ending, ...results] = await Promise.all([scene.ending(null), ...clients.map(({ closed }) => closed)]);
   const lines = ending.lines.map((line) => line.replace(/\d+ open connections?/, 'some'));
-  return [[...new Set(results.map(String))], { ...ending, lines: [...new Set(lines)] }];
+  return [
+    [...new Set(results.map(String))],
+    { ...ending, lines: [...new Set(lines)].filter((line) => line !== optionalLine) },
+  ];
 }
 
 /** `when()` says whether a save of 2.5 s that begins now fits into Docker's 10 s. The order of timers decides. */
@@ -140,7 +145,7 @@ export const STREAM_ROWS: Row[] = [
     expected: ['xy', clean()],
   },
   ...[
-    ['close: server', 4000, ON_SIGNALS, 'warning: close[0] cuts off some: WebSocket'],
+    ['close: server', 4000, ON_SIGNALS, CUTS_WEB_SOCKETS],
     ['timeoutMs', 6500, 'cluster.shutdownOnSignals({ close: server, timeoutMs: 30_000 });'],
     [
       'a wrapper with timeoutMs',
@@ -155,7 +160,8 @@ export const STREAM_ROWS: Row[] = [
       const server = await listen(http.createServer());
       const sockets = new WebSocketServer({ server });
       ${answerAfter(ms)} ${end}`,
-    observe: askTen,
+    // The silence after an answer at 2 s ends just before the limit, and late timers decide which of them comes first.
+    observe: (scene) => askTen(scene, ms === 2000 ? CUTS_WEB_SOCKETS : undefined),
     expected: [['answer,1001'], clean(...lines)],
   })),
   {
