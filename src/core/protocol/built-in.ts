@@ -75,6 +75,7 @@ export interface MassStartView {
   readonly roundTripMs: number;
   note(count: number): void;
   noteBatch(): void;
+  noteLaterRecord(): void;
   expect(): void;
 }
 

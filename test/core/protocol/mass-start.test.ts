@@ -41,6 +41,16 @@ it('under overload, a mass start ends 21 s after its last announcement', () => {
   expect(massStart.isUnderWay).toBe(false);
 });
 
+it('for 20 s after a later record, a mass start does not explain a difference of the registry', () => {
+  const { massStart, pass } = overloaded();
+  expect(massStart.explainsRegistry).toBe(true);
+  massStart.noteLaterRecord();
+  pass(20_000);
+  expect(massStart.explainsRegistry).toBe(false);
+  pass(1);
+  expect(massStart.explainsRegistry).toBe(true);
+});
+
 it('under overload, an inline member trusts heartbeats for a minute after the last announcement', () => {
   const { massStart, pass } = overloaded();
   pass(59_999);

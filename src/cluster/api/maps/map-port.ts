@@ -41,7 +41,8 @@ export class MapPort {
       send: (message, sent) => {
         if (!this.pushLinks?.send(message, sent)) this.#send(message, sent);
       },
-      setChecksum: (mapId, checksum) => void this.#commands.push({ kind: 'checksum', mapId, checksum }),
+      setChecksum: (mapId, checksum, hasLaterRecord) =>
+        void this.#commands.push({ kind: 'checksum', mapId, checksum, hasLaterRecord }),
       flush: () => this.#flush(),
       ...mapWarnings(name, clock, warn),
     });
