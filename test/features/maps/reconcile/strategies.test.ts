@@ -81,6 +81,8 @@ describe.each(WHOLE.map((strategy) => ({ name: strategy.name, strategy })))('$na
             if (earlier.length > 0 && prng.below(10) === 0) {
               // A message that arrives twice or late is refused, and its conversation ends.
               const again = earlier[prng.below(earlier.length)] as Uint8Array;
+              // An opening that checksum-first has postponed is still unread, so a copy of it may begin that stage.
+              if (again === earlier[1] && again[0] === RANGE.id && earlier[2]?.[0] === SCUTTLEBUTT.id) break;
               const before = [a.dump(), b.dump()];
               expect(receiver.receive(0, again).refused).toBe('outOfTurn');
               expect(receiver.receive(0, message).refused).toBe('outOfTurn');
@@ -93,7 +95,13 @@ describe.each(WHOLE.map((strategy) => ({ name: strategy.name, strategy })))('$na
         converse(strategy, a, b, { salt: 99 });
         expect(a.dump()).toEqual(b.dump());
       }),
-      { numRuns: sweep(4, 25), examples: [[833441956, 4]] },
+      {
+        numRuns: sweep(4, 25),
+        examples: [
+          [833441956, 4],
+          [1126940976, 7],
+        ],
+      },
     );
   });
 
