@@ -311,7 +311,10 @@ export class Inbox {
     const { codec } = this.#context.kernels;
     const { repair, ring } = this.#parts;
     ring.onHeartbeat(nowMs, slot);
-    if (slot < 0) return;
+    if (slot < 0) {
+      ring.onUnknownSender(nowMs, record.from);
+      return;
+    }
     const digests = decodeDigests(record.data);
     if (digests) repair.onDigests(nowMs, slot, digests);
     const datagram = this.#pings[packet];

@@ -89,6 +89,36 @@ describe.for(sweep([1], [1, 2, 3, 4]))('inline members after a mass start (seed 
     expect(tookMs).toBeLessThanOrEqual(withoutMs + 100);
   });
 
+  describe('a member that has missed the join of its successor', () => {
+    /** The watcher takes the member after its true successor for that one, and gets no heartbeats from it. */
+    async function outdated() {
+      const [watcher, missed, watched] = NEIGHBOURS;
+      const sim = new Simulation({ seed, tuning: { isInline: true } });
+      const aliveFilter = ({ name }) => name !== missed;
+      for (const name of NEIGHBOURS)
+        if (name !== missed) sim.addNode(name, name === watcher ? { tuning: { aliveFilter } } : {});
+      sim.acquaint();
+      sim.addNode(missed, { seeds: [NEIGHBOURS[100]] });
+      await sim.runAsync(2000);
+      expect(sim.node(watcher).engine.member(missed)).toBeUndefined();
+      const isDead = () => sim.node(NEIGHBOURS[100]).engine.member(watched).status === STATUS.dead;
+      return { sim, watched, isDead };
+    }
+
+    it('does not accuse the next member while that one is busy', async () => {
+      const { sim, watched, isDead } = await outdated();
+      occupy({ sim }, [watched]);
+      await sim.runAsync(3000);
+      expect(isDead()).toBe(false);
+    });
+
+    it('leaves it to that successor to detect within a second that the next member is paused', async () => {
+      const { sim, watched, isDead } = await outdated();
+      sim.pause(watched, 60_000);
+      expect(await sim.untilAsync(isDead, 30_000)).toBeLessThan(1000);
+    });
+  });
+
   it('a member whose peers all freeze notices that as fast as otherwise', async () => {
     const untilFirstDeath = (isInline) => {
       const sim = new Simulation({ seed, tuning: { isInline } });

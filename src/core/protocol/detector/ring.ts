@@ -52,6 +52,8 @@ export class Ring {
   /** The sender and the time of the last heartbeat. They are kept when the successor changes. */
   #heartbeatSlot = -1;
   #heartbeatMs = 0;
+  /** The last heartbeat of a member that we do not know yet, and how far ahead of us that member is. */
+  #unknown: { readonly heardMs: number; readonly distance: number } | undefined;
   /** The number of consecutive acks from the successor that arrived only through indirect probers. */
   #forwarded = 0;
   #skipped = 0;
@@ -163,6 +165,11 @@ export class Ring {
     awareness.apply(-1);
   }
 
+  /** A heartbeat came from a member whose join has not reached us. That member watches the one after it. */
+  onUnknownSender(nowMs: number, name: Uint8Array): void {
+    this.#unknown = { heardMs: nowMs, distance: ringDistance(this.#position, ringPosition(name)) };
+  }
+
   /**
    * Called when a datagram contained nothing but a heartbeat of this member. If the member is our successor, the
    * heartbeat offload then handles identical datagrams without the engine.
@@ -187,6 +194,7 @@ export class Ring {
   isSatisfied({ slot, startMs }: RingProbe): boolean {
     if (slot === this.#heartbeatSlot && this.#heartbeatMs > startMs) return true;
     const distance = ringDistance(this.#position, this.#context.members.ringPosition(slot));
+    if (this.#unknown && this.#unknown.distance < distance && this.#unknown.heardMs > startMs) return true;
     const { heartbeats } = this;
     return this.#successor.distance <= distance && heartbeats.hasHeard(this.#successor) && heartbeats.heardMs > startMs;
   }
