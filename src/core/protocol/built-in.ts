@@ -72,10 +72,10 @@ export interface Host {
 export interface MassStartView {
   readonly isPossible: boolean;
   readonly isUnderWay: boolean;
+  readonly isBatching: boolean;
   readonly roundTripMs: number;
   note(count: number): void;
   noteBatch(): void;
-  noteLaterRecord(): void;
   expect(): void;
 }
 

@@ -17,20 +17,12 @@ export interface MapUnicast {
   readonly id: number;
 }
 
-/** The checksum that heartbeats carry for a map. */
-interface MapChecksum {
-  readonly mapId: number;
-  /** Undefined when the map has closed. */
-  readonly checksum: number | undefined;
-  /** True if the map has stored a record since its last checksum that is not the first of its writer. */
-  readonly hasLaterRecord: boolean;
-}
-
 /** What the maps of a node tell their engine. `open` announces that there is a map. */
 export type MapCommand =
   | { readonly kind: 'open'; readonly id: number }
   | ({ readonly kind: 'send' } & MapUnicast)
-  | ({ readonly kind: 'checksum' } & MapChecksum);
+  /** Sets the checksum that heartbeats carry for a map; undefined when the map has closed. */
+  | { readonly kind: 'checksum'; readonly mapId: number; readonly checksum: number | undefined };
 
 const MESSAGE = { type: 'mapMessage' } as const;
 
@@ -69,7 +61,7 @@ export class Maps implements Layer {
       const mayBeHeld = id === SERVICES_ID && massStart.isPossible;
       if (body[2] === HOPS.batched) massStart.noteBatch();
       else if (mayBeHeld) massStart.note(countFirstRecords(body));
-      if (body[2] === HOPS.first) this.#forward(withHops(body, HOPS.last), mayBeHeld && massStart.isUnderWay);
+      if (body[2] === HOPS.first) this.#forward(withHops(body, HOPS.last), mayBeHeld && massStart.isBatching);
       if (!this.#ids.has(id)) return;
     }
     if (!this.#isOpen) return;
@@ -86,7 +78,7 @@ export class Maps implements Layer {
       this.#isOpen = true;
       this.#port.massStart.expect();
       this.#reportSent(command.id, true);
-    } else if (command.kind === 'checksum') this.#setChecksum(command);
+    } else if (command.kind === 'checksum') this.#setChecksum(command.mapId, command.checksum);
     else if (command.to === '') this.#port.sendOnSlices(withHops(command.bytes, HOPS.first), command.bytes);
     else this.#send(command);
   }
@@ -126,8 +118,7 @@ export class Maps implements Layer {
     if (id !== 0) this.#port.report({ type: 'mapSent', id, isWritten });
   }
 
-  #setChecksum({ mapId: id, checksum, hasLaterRecord }: MapChecksum): void {
-    if (hasLaterRecord && id === SERVICES_ID) this.#port.massStart.noteLaterRecord();
+  #setChecksum(id: number, checksum: number | undefined): void {
     if (checksum === undefined) this.#ids.delete(id);
     else this.#ids.add(id);
     this.#port.setChecksum(id, checksum);

@@ -95,7 +95,7 @@ export interface ReplicatorOptions extends MapProblems {
    */
   readonly wallMs: () => number;
   /** Gives the engine a map's checksum for its heartbeats; undefined when the map has closed. */
-  readonly setChecksum?: (mapId: number, checksum: number | undefined, hasLaterRecord: boolean) => void;
+  readonly setChecksum?: (mapId: number, checksum: number | undefined) => void;
   /** The kernel that decodes and hashes records. Default: the TypeScript twin. */
   readonly kernel?: MapRecords;
   /** Seed for all random choices. */
@@ -122,8 +122,6 @@ interface OpenMap {
   checksum?: number;
   /** When the next checksum may be reported. */
   checksumMs: number;
-  /** True if a record that is not the first of its writer was stored since that report (protocol §24.13). */
-  hasLaterRecord: boolean;
   /** Set while the node waits for this map's handover in order to leave. */
   handedOver?: (() => void) | undefined;
 }
@@ -298,7 +296,6 @@ export class Replicator {
         // The message or the exchange that brings a record sees to the map's next turn.
         if (!arrival) wake();
         if (!isLocal) replica.noteRecord(arrival?.nowMs ?? now(), entry, arrival);
-        if (entry.sequence > 1) open.hasLaterRecord = true;
         if (!isLocal && entry.sequence === 1) this.#noteWriter(entry.writer);
         map.observer?.(entry, isLocal);
       },
@@ -340,7 +337,7 @@ export class Replicator {
       mergeRefused: (key, { message }) =>
         valueRefused?.(name, `the merged value of ${JSON.stringify(key)}: ${message}`),
     });
-    const open: OpenMap = { map, replica, prefix, checksumMs: nowMs, hasLaterRecord: false };
+    const open: OpenMap = { map, replica, prefix, checksumMs: nowMs };
     return this.#add(nowMs, open);
   }
 
@@ -407,7 +404,7 @@ export class Replicator {
     replica.close(this.#options.now());
     open.handedOver?.();
     if (this.#isClosed) return;
-    if (this.#hasRing) this.#setChecksum(prefix, undefined, false);
+    if (this.#hasRing) this.#setChecksum(prefix, undefined);
     this.#directory?.closed(map.name);
   }
 
@@ -607,8 +604,7 @@ export class Replicator {
     if (this.#holds(open) && nowMs >= this.#checksumDueMs(open)) {
       open.checksumMs = nowMs + CHECKSUM_MS;
       open.checksum = replica.checksum;
-      this.#setChecksum(prefix, open.checksum, open.hasLaterRecord);
-      open.hasLaterRecord = false;
+      this.#setChecksum(prefix, open.checksum);
     }
     try {
       map.changes.deliver();
@@ -669,8 +665,8 @@ export class Replicator {
     return this.#lastId;
   }
 
-  #setChecksum(prefix: Uint8Array, checksum: number | undefined, hasLaterRecord: boolean): void {
-    this.#options.setChecksum?.(mapIdAt(prefix, 0), checksum, hasLaterRecord);
+  #setChecksum(prefix: Uint8Array, checksum: number | undefined): void {
+    this.#options.setChecksum?.(mapIdAt(prefix, 0), checksum);
     this.#options.wake();
   }
 

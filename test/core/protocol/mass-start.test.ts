@@ -41,14 +41,12 @@ it('under overload, a mass start ends 21 s after its last announcement', () => {
   expect(massStart.isUnderWay).toBe(false);
 });
 
-it('for 20 s after a later record, a mass start does not explain a difference of the registry', () => {
+it('under overload, a lone announcement that follows the others is not held', () => {
   const { massStart, pass } = overloaded();
-  expect(massStart.explainsRegistry).toBe(true);
-  massStart.noteLaterRecord();
-  pass(20_000);
-  expect(massStart.explainsRegistry).toBe(false);
-  pass(1);
-  expect(massStart.explainsRegistry).toBe(true);
+  expect(massStart.isBatching).toBe(true);
+  pass(4000);
+  massStart.note(1);
+  expect([massStart.isUnderWay, massStart.isBatching]).toEqual([true, false]);
 });
 
 it('under overload, an inline member trusts heartbeats for a minute after the last announcement', () => {

@@ -41,8 +41,7 @@ export class MapPort {
       send: (message, sent) => {
         if (!this.pushLinks?.send(message, sent)) this.#send(message, sent);
       },
-      setChecksum: (mapId, checksum, hasLaterRecord) =>
-        void this.#commands.push({ kind: 'checksum', mapId, checksum, hasLaterRecord }),
+      setChecksum: (mapId, checksum) => void this.#commands.push({ kind: 'checksum', mapId, checksum }),
       flush: () => this.#flush(),
       ...mapWarnings(name, clock, warn),
     });

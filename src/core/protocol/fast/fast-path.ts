@@ -147,7 +147,7 @@ export class FastPath implements UrgentPath {
 
   /** Collects the announcements for our slice while a mass start is under way. */
   get #holder(): HeldStarts | undefined {
-    if (!this.#context.massStart.isUnderWay || !this.leaders.hasSlices) return undefined;
+    if (!this.#context.massStart.isBatching || !this.leaders.hasSlices) return undefined;
     this.heldStarts ??= new HeldStarts(this.#context, this.#parts.outbox, this.leaders);
     return this.heldStarts;
   }

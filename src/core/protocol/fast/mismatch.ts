@@ -48,15 +48,10 @@ export class Mismatch {
     return nowMs - (this.#sinceMs ?? nowMs);
   }
 
-  /** How long the two digests have differed without a repair, ms. */
-  waitedMs(nowMs: number): number {
-    return Math.min(this.ageMs(nowMs), nowMs - this.#repairedMs);
-  }
-
   /** True when a repair should begin. `heartbeatMs` is when the successor's last heartbeat came. */
   isDue(nowMs: number, heartbeatMs: number): boolean {
     if (heartbeatMs <= this.#repairedMs) return false;
-    return heartbeatMs > this.#settledMs || this.waitedMs(nowMs) >= UNSETTLED_MS;
+    return heartbeatMs > this.#settledMs || Math.min(this.ageMs(nowMs), nowMs - this.#repairedMs) >= UNSETTLED_MS;
   }
 
   /** True when our digest has changed since the last repair began. */

@@ -1,6 +1,5 @@
 import { bytesOf } from '../../util/bytes.ts';
 import type { Digests } from '../../wire/digests.ts';
-import { SERVICES_ID } from '../../wire/map-notes.ts';
 import { LONG_AGO_MS, TIMER } from '../base/timers.ts';
 import type { AccusationChecks } from '../detector/accusation-checks.ts';
 import { encodeHeartbeat } from '../detector/heartbeats.ts';
@@ -108,7 +107,7 @@ export class RingRepair {
       // heartbeat. The other allows for it learning of the change later than we did, because the members that forward
       // updates (SliceLeaders) delay an update that closely follows another.
       const atMs = Math.max(nowMs, this.#changedMs + 2 * SETTLE_MS);
-      if (this.#unexplained(nowMs, 0).length > 0) this.#tickAt(atMs);
+      this.#tickAt(this.#differing(nowMs, 0).length > 0 ? atMs : undefined);
     } else if (theirs.members !== this.#digestLike(theirs) && nowMs - this.#answeredMs >= SETTLE_MS) {
       this.#answeredMs = nowMs;
       this.#recentChanges(nowMs)?.send(this.#parts.outbox, [slot]);
@@ -136,7 +135,7 @@ export class RingRepair {
       this.#awaitSuccessor(nowMs);
       return;
     }
-    const differing = this.#unexplained(nowMs, lateMs);
+    const differing = this.#differing(nowMs, lateMs);
     if (differing.length === 0) return;
     const heartbeatMs = ring.heartbeats.heardMs;
     // Use a timer to compare again just after the next heartbeat. A heartbeat with unchanged digests is not decoded, so
@@ -192,20 +191,6 @@ export class RingRepair {
       this.#awaited.untilMs = nowMs + waitMs;
     }
     this.#tickAt(this.#awaited.untilMs);
-  }
-
-  /**
-   * Like #differing(), without a difference of the registry that the batches of a mass start will probably remove. Sets
-   * the timer to the end of the mass start if there is one, and otherwise cancels it.
-   */
-  #unexplained(nowMs: number, lateMs: number): [id: number | undefined, Mismatch][] {
-    const { massStart } = this.#context;
-    const all = this.#differing(nowMs, lateMs);
-    const left = all.filter(
-      ([id, mismatch]) => id !== SERVICES_ID || !massStart.explainsRegistry || mismatch.waitedMs(nowMs) >= BATCH_MS,
-    );
-    this.#tickAt(left.length < all.length ? massStart.endMs : undefined);
-    return left;
   }
 
   /**

@@ -45,7 +45,7 @@ export function isStart(change: Change): boolean {
 /**
  * Recognizes a mass start (protocol §24.13): during a lasting overload, many members of a large cluster announce that
  * they have maps, or register their first instances. Slice leaders then batch these announcements and the joins (see
- * HeldStarts), so the differences between the registries of neighbours need no repair.
+ * HeldStarts).
  */
 export class MassStart implements MassStartView {
   readonly #parts: MassStartParts;
@@ -56,7 +56,6 @@ export class MassStart implements MassStartView {
   #announcedMs = LONG_AGO_MS;
   #overloadedMs = LONG_AGO_MS;
   #failedMs = LONG_AGO_MS;
-  #laterRecordMs = LONG_AGO_MS;
   /** When there last was a sign that a mass start may be coming. */
   #expectedMs = LONG_AGO_MS;
   #hasLasted = false;
@@ -81,12 +80,9 @@ export class MassStart implements MassStartView {
     return releasingMs < RELEASE_MS.usual || (releasingMs < RELEASE_MS.most && timers.isOverloaded);
   }
 
-  /**
-   * True when held first records explain why our registry differs from our successor's. After any other record they do
-   * not, because the successor may have lost that one.
-   */
-  get explainsRegistry(): boolean {
-    return this.isUnderWay && this.#parts.timers.nowMs - this.#laterRecordMs > RELEASE_MS.most;
+  /** True while announcements keep coming. A lone one that follows them is not held. */
+  get isBatching(): boolean {
+    return this.isUnderWay && this.#parts.timers.nowMs - this.#announcedMs < START_HELD_MS + RELEASE_MS.usual;
   }
 
   /**
@@ -107,11 +103,6 @@ export class MassStart implements MassStartView {
    */
   get roundTripMs(): number {
     return 3 * Math.floor(4 * this.#parts.host.lagMs);
-  }
-
-  /** The earliest time at which the mass start may be over. */
-  get endMs(): number {
-    return Math.max(this.#announcedMs + START_HELD_MS, this.#parts.timers.nowMs) + RELEASE_MS.usual;
   }
 
   /** Counts joins. Call this in each protocol period. */
@@ -135,11 +126,6 @@ export class MassStart implements MassStartView {
     if (this.#mayHold && (isUnderWay ? nowMs - this.#overloadedMs < CALM_MS : isOverloaded)) this.#announcedMs = nowMs;
   }
 
-  /** Our registry has stored a record that is not the first of its writer. */
-  noteLaterRecord(): void {
-    this.#laterRecordMs = this.#parts.timers.nowMs;
-  }
-
   /** Call this when we open our first map, because the other members may be doing the same. */
   expect(): void {
     this.#expectedMs = this.#parts.timers.nowMs;
@@ -153,7 +139,7 @@ export class MassStart implements MassStartView {
     this.#hasLasted = true;
   }
 
-  /** Ends the batches, because a mass failure needs prompt repairs. */
+  /** Ends the batches, because they would delay the repairs after a mass failure. */
   noteMassFailure(): void {
     this.#announcedMs = LONG_AGO_MS;
     this.#failedMs = this.#parts.timers.nowMs;

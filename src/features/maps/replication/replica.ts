@@ -549,8 +549,7 @@ export class Replica {
   }
 
   #exchangeWithAny(nowMs: number): void {
-    // In a mass start, the differences that ask for an extra exchange are records that are still on their way.
-    const isRoutine = this.#schedule.take(nowMs, this.#slowdownMax()) === 'routine' || this.#massStart.isUnderWay;
+    const isRoutine = this.#schedule.take(nowMs, this.#slowdownMax()) === 'routine';
     const peer = this.#partner();
     if (peer === undefined) return;
     const isOnRing = this.#options.isBuiltIn && this.spreader.isRepaired && this.#uncompared !== this.checksum;
