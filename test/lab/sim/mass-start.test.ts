@@ -50,6 +50,15 @@ async function overload({ sim }: Fleet) {
   return cpu;
 }
 
+/** Pauses all members for most of the next `ms`, as a CPU limit does. */
+async function throttle({ sim }: Fleet, ms: number, { pauseMs, periodMs }, onPeriod = () => {}) {
+  for (let left = ms; left > 0; left -= periodMs) {
+    for (const { name } of sim.up) sim.pause(name, pauseMs);
+    onPeriod();
+    await sim.runAsync(periodMs);
+  }
+}
+
 /**
  * The members n0 to n15 have an instance, and n16 to n199 register under overload. When the leaders begin to hold their
  * announcements, the overload ends. So any delay that follows comes from the leaders, and not from the CPU.
@@ -140,18 +149,13 @@ describe.for(SEEDS)('a mass start (seed %i)', SWEEP, (seed) => {
     const leaders = watchLeaders();
     sim.network.options.loss = 0.01;
     const newcomers = names(8, MEMBERS);
-    const throttle = async (ms: number) => {
-      for (let left = ms; left > 0; left -= 100) {
-        for (const { name } of sim.up) sim.pause(name, 70);
-        void fleet.register(newcomers.splice(0, 2));
-        await sim.runAsync(100);
-      }
-    };
-    await throttle(3000);
+    const startFor = (ms: number) =>
+      throttle(fleet, ms, { pauseMs: 70, periodMs: 100 }, () => void fleet.register(newcomers.splice(0, 2)));
+    await startFor(3000);
     expect(leaders.count()).toBeGreaterThan(0);
     for (const [index, name] of writers.entries()) {
       void own[index].close();
-      await throttle(1500);
+      await startFor(1500);
       expect(names(0, MEMBERS).filter((observer) => fleet.registryOf(observer).instances(name).length > 0)).toEqual([]);
     }
   });
@@ -253,23 +257,40 @@ it('under overload, a lone registration is not held', async () => {
   expect(leaders.count()).toBe(0);
 });
 
+it('in the overload that follows the batches, the loss of a first record is repaired as fast as otherwise', async () => {
+  const untilAllList = async (isUnderWay: boolean): Promise<number> => {
+    const fleet = formed(1);
+    for (const name of names(0, MEMBERS)) fleet.registryOf(name);
+    await fleet.sim.runAsync(15_000);
+    const underWay = vi.spyOn(MassStart.prototype, 'isUnderWay', 'get').mockReturnValue(isUnderWay);
+    const fromMs = fleet.sim.nowMs;
+    for (const name of names(0, 5)) {
+      const endLoss = fleet.sim.rule(({ from }) => (from === name ? 'drop' : undefined));
+      await fleet.registryOf(name).register({ name, port: 1 });
+      await fleet.sim.runAsync(100);
+      endLoss();
+      await fleet.everywhere((registry) => registry.instances(name).length === 1);
+    }
+    underWay.mockRestore();
+    return fleet.sim.nowMs - fromMs;
+  };
+  expect(await untilAllList(true)).toBeLessThanOrEqual(await untilAllList(false));
+});
+
 it.for(ENDS)(
   'on a throttled machine, a first map does not delay the detection of a member that %s',
   async ([, closeSockets]) => {
     const untilAllKnow = async (opensMap: boolean): Promise<number> => {
       const fleet = formed(1);
       const { sim } = fleet;
-      const throttle = async () => {
-        for (const { name } of sim.up) sim.pause(name, 400);
-        await sim.runAsync(420);
-      };
-      for (let round = 0; round < 8; round++) await throttle();
+      const runRounds = (count: number) => throttle(fleet, count * 420, { pauseMs: 400, periodMs: 420 });
+      await runRounds(8);
       if (opensMap) sim.cluster(PREDECESSOR).map('settings');
-      for (let round = 0; round < 4; round++) await throttle();
+      await runRounds(4);
       fleet.crash('n7', closeSockets);
       let rounds = 0;
       for (; rounds < 100 && !sim.up.every(({ engine }) => engine.member('n7')?.status === STATUS.dead); rounds++)
-        await throttle();
+        await runRounds(1);
       return rounds;
     };
     const plainRounds = await untilAllKnow(false);

@@ -336,7 +336,7 @@ export class Spreader {
   /** Gossip would overtake the leaders' batches, and bring each member such a record several times. */
   #isHeldByLeaders(entry: StateEntry): boolean {
     const { isRegistry = false, packetBytes } = this.#options;
-    return isRegistry && this.#port.massStart.isUnderWay && entry.sequence === 1 && !isSentByName(entry, packetBytes);
+    return isRegistry && this.#port.massStart.isBatching && entry.sequence === 1 && !isSentByName(entry, packetBytes);
   }
 
   #addGossip(slot: number, isOurs: boolean): void {
