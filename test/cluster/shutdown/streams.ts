@@ -145,23 +145,28 @@ export const STREAM_ROWS: Row[] = [
     expected: ['xy', clean()],
   },
   ...[
-    ['close: server', 4000, ON_SIGNALS, CUTS_WEB_SOCKETS],
+    ['close: server', 4000, ON_SIGNALS, { lines: [CUTS_WEB_SOCKETS] }],
     ['timeoutMs', 6500, 'cluster.shutdownOnSignals({ close: server, timeoutMs: 30_000 });'],
     [
       'a wrapper with timeoutMs',
       6500,
       `cluster.shutdownOnSignals({ close: { server, close: () => sockets.clients.forEach((one) => one.terminate()) }, timeoutMs: 30_000 });`,
     ],
-    ['an unwatched server', 2000, OWN_HANDLER],
-    ['close: [sockets, server]', 2000, 'cluster.shutdownOnSignals({ close: [sockets, server] });'],
-  ].map(([name, ms, end, ...lines]) => ({
+    // The silence after an answer at 2 s ends just before the limit, and late timers decide which of them comes first.
+    ['an unwatched server', 2000, OWN_HANDLER, { optionalLine: CUTS_WEB_SOCKETS }],
+    [
+      'close: [sockets, server]',
+      2000,
+      'cluster.shutdownOnSignals({ close: [sockets, server] });',
+      { optionalLine: CUTS_WEB_SOCKETS },
+    ],
+  ].map(([name, ms, end, { lines = [], optionalLine } = {}]) => ({
     name: `ten WebSockets get an answer that takes ${ms} ms, and then 1001: ${name}`,
     program: `${WS}
       const server = await listen(http.createServer());
       const sockets = new WebSocketServer({ server });
       ${answerAfter(ms)} ${end}`,
-    // The silence after an answer at 2 s ends just before the limit, and late timers decide which of them comes first.
-    observe: (scene) => askTen(scene, ms === 2000 ? CUTS_WEB_SOCKETS : undefined),
+    observe: (scene) => askTen(scene, optionalLine),
     expected: [['answer,1001'], clean(...lines)],
   })),
   {
