@@ -1,6 +1,6 @@
 // What both UDP sockets promise. packet-sockets.test.ts runs this for each socket that this machine has.
 import { networkInterfaces } from 'node:os';
-import { describe, expect, it, onTestFinished } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import {
   PASS_MS,
   type PacketHandlers,
@@ -141,8 +141,14 @@ export function packetSocketContract(name: string, make: MakeSocket): void {
       let heard = 0;
       let most = 0;
       const ear = new Ear();
+      // The socket sees only the handler's time. On a busy machine, the gaps between passes would lengthen them.
+      const realMs = performance.now.bind(performance);
+      let handledMs = realMs();
+      const clock = vi.spyOn(performance, 'now').mockImplementation(() => handledMs);
+      onTestFinished(() => clock.mockRestore());
       const spin = (ms: number): void => {
-        for (const endMs = performance.now() + ms; performance.now() < endMs; );
+        handledMs += ms;
+        for (const endMs = realMs() + ms; realMs() < endMs; );
       };
       const socket = make(
         { ip: ip('127.0.0.1'), port: 0 },
