@@ -36,8 +36,8 @@ export type FeatureReport =
   | MapEvent;
 
 export type MapEvent =
-  /** `massStart` is set only during one (see MassStart). */
-  | { readonly type: 'mapMessage'; readonly massStart?: Pick<MassStartView, 'isBatching' | 'roundTripMs'> }
+  /** `roundTripMs` is set only in a mass start (see MassStart). It says how long an answer can take then. */
+  | { readonly type: 'mapMessage'; readonly roundTripMs?: number }
   /** A ring neighbour has another checksum for the map with this id (see Layer.checksumDiffers()). */
   | { readonly type: 'mapDiffers'; readonly id: number }
   /** The member speaks the first version of the map protocol, and so cannot share maps with us. */

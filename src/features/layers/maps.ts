@@ -65,9 +65,7 @@ export class Maps implements Layer {
       if (!this.#ids.has(id)) return;
     }
     if (!this.#isOpen) return;
-    const event = massStart.isUnderWay
-      ? { ...MESSAGE, massStart: { isBatching: massStart.isBatching, roundTripMs: massStart.roundTripMs } }
-      : MESSAGE;
+    const event = massStart.isUnderWay ? { ...MESSAGE, roundTripMs: massStart.roundTripMs } : MESSAGE;
     this.#port.report(event, from.name, body);
   }
 

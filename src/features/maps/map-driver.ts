@@ -1,7 +1,6 @@
 import type { Clock } from '../../core/util/clock.ts';
 import type { MapOptions } from './map-options.ts';
 import type { ReplicatedMap } from './replicated-map.ts';
-import type { MassStartState } from './replication/mass-start-hint.ts';
 import type { Holders } from './replication/peers/map-directory.ts';
 import { isLiving, type MemberLike, type MemberSource, PeerTracker } from './replication/peers/peers.ts';
 import { type MapProblems, Replicator, type ReplicatorOptions, type StateMessage } from './replicator.ts';
@@ -100,9 +99,9 @@ export class MapDriver {
     this.#updatePeers();
   }
 
-  /** Receives a map replication message from another member. `massStart` is set only during one. */
-  receive(from: string, bytes: Uint8Array, massStart?: MassStartState): void {
-    this.#replicator.massStart.note(massStart);
+  /** Receives a map replication message from another member. `roundTripMs` is set in a mass start. */
+  receive(from: string, bytes: Uint8Array, roundTripMs?: number): void {
+    this.#replicator.massStart.note(roundTripMs);
     this.#replicator.receive(this.#now(), from, bytes);
   }
 

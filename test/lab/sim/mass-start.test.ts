@@ -257,7 +257,7 @@ it('under overload, a lone registration is not held', async () => {
   expect(leaders.count()).toBe(0);
 });
 
-it('in the overload that follows the batches, the loss of a first record is repaired as fast as otherwise', async () => {
+it('a first record that reaches no leader spreads as fast in a mass start as otherwise', async () => {
   const untilAllList = async (isUnderWay: boolean): Promise<number> => {
     const fleet = formed(1);
     for (const name of names(0, MEMBERS)) fleet.registryOf(name);

@@ -73,20 +73,16 @@ export class MassStart implements MassStartView {
     return this.isPossible && this.#parts.timers.nowMs - this.#failedMs > CALM_MS;
   }
 
-  /** The time since the leaders had to begin releasing the last announcement, ms. */
-  get #releasingMs(): number {
-    return this.#parts.timers.nowMs - this.#announcedMs - START_HELD_MS;
-  }
-
   get isUnderWay(): boolean {
     const { timers } = this.#parts;
     if (!this.#hasLasted && timers.overloadedForMs < LASTING_MS) return false;
-    return this.#releasingMs < RELEASE_MS.usual || (this.#releasingMs < RELEASE_MS.most && timers.isOverloaded);
+    const releasingMs = timers.nowMs - this.#announcedMs - START_HELD_MS;
+    return releasingMs < RELEASE_MS.usual || (releasingMs < RELEASE_MS.most && timers.isOverloaded);
   }
 
   /** True while announcements keep coming. A lone one that follows them is not held. */
   get isBatching(): boolean {
-    return this.isUnderWay && this.#releasingMs < RELEASE_MS.usual;
+    return this.isUnderWay && this.#parts.timers.nowMs - this.#announcedMs < START_HELD_MS + RELEASE_MS.usual;
   }
 
   /**

@@ -1,20 +1,17 @@
 /** No repetition waits longer than this, ms. */
 const ROUND_TRIP_MS_MAX = 5000;
 
-export type MassStartState = Pick<MassStartHint, 'isBatching' | 'roundTripMs'>;
-
 /**
- * What the engine has said with the latest message about a mass start (protocol §24.13). An answer that does not come
- * is then late rather than lost.
+ * What the engine has said with the latest message about a mass start (protocol §24.13). Slice leaders then hold the
+ * writers' first records, and an answer that does not come is late rather than lost.
  */
 export class MassStartHint {
-  /** True while slice leaders hold the writers' first records. */
-  isBatching = false;
+  isUnderWay = false;
   /** The shortest time to wait for an answer before asking again, ms. */
   roundTripMs = 0;
 
-  note(state: MassStartState | undefined): void {
-    this.isBatching = state?.isBatching ?? false;
-    this.roundTripMs = Math.min(ROUND_TRIP_MS_MAX, state?.roundTripMs ?? 0);
+  note(roundTripMs: number | undefined): void {
+    this.isUnderWay = roundTripMs !== undefined;
+    this.roundTripMs = Math.min(ROUND_TRIP_MS_MAX, roundTripMs ?? 0);
   }
 }

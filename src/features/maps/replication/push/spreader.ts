@@ -158,11 +158,14 @@ export class Spreader {
     // The other members have the records of a download already, or get them in the same way (MissedRecords). Only a
     // large zone gets those of another zone sooner through its slice leaders.
     if (arrival?.isDownload && this.#options.intervalMs > 0 && (this.isDirect || !isForAll)) return;
+    const isFromWriter = arrival?.by === 'exchange' && arrival.peer === writer;
     if (!this.isRepaired) this.#addGossip(slot, isOurs);
     else if (isForAll) this.#addForAll(slot, entry, isOurs);
-    else if (this.#isHeldByLeaders(entry)) return;
-    else if (arrival?.by === 'gossip') this.#addGossip(slot, false);
-    else if (arrival?.by === 'exchange' && arrival.peer === writer) {
+    else if (this.#isHeldByLeaders(entry)) {
+      // The writer's packets may have been lost. Leaders that have the record drop this copy.
+      if (isFromWriter) this.#addOnce(slot);
+    } else if (arrival?.by === 'gossip') this.#addGossip(slot, false);
+    else if (isFromWriter) {
       // We got the record from its writer through an exchange, so the writer's own rumors may have reached nobody.
       // Gossip the record, but only after a delay, because the writer may still be about to send it.
       if (this.#gossip.waiting === 0) this.#gossipMs = arrival.nowMs + 2 * this.#options.gossipMs;
@@ -336,7 +339,7 @@ export class Spreader {
   /** Gossip would overtake the leaders' batches, and bring each member such a record several times. */
   #isHeldByLeaders(entry: StateEntry): boolean {
     const { isRegistry = false, packetBytes } = this.#options;
-    return isRegistry && this.#port.massStart.isBatching && entry.sequence === 1 && !isSentByName(entry, packetBytes);
+    return isRegistry && this.#port.massStart.isUnderWay && entry.sequence === 1 && !isSentByName(entry, packetBytes);
   }
 
   #addGossip(slot: number, isOurs: boolean): void {
