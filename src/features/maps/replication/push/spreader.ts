@@ -158,14 +158,11 @@ export class Spreader {
     // The other members have the records of a download already, or get them in the same way (MissedRecords). Only a
     // large zone gets those of another zone sooner through its slice leaders.
     if (arrival?.isDownload && this.#options.intervalMs > 0 && (this.isDirect || !isForAll)) return;
-    const isFromWriter = arrival?.by === 'exchange' && arrival.peer === writer;
     if (!this.isRepaired) this.#addGossip(slot, isOurs);
     else if (isForAll) this.#addForAll(slot, entry, isOurs);
-    else if (this.#isHeldByLeaders(entry)) {
-      // The writer's packets may have been lost. Leaders that have the record drop this copy.
-      if (isFromWriter) this.#addOnce(slot);
-    } else if (arrival?.by === 'gossip') this.#addGossip(slot, false);
-    else if (isFromWriter) {
+    else if (this.#isHeldByLeaders(entry)) return;
+    else if (arrival?.by === 'gossip') this.#addGossip(slot, false);
+    else if (arrival?.by === 'exchange' && arrival.peer === writer) {
       // We got the record from its writer through an exchange, so the writer's own rumors may have reached nobody.
       // Gossip the record, but only after a delay, because the writer may still be about to send it.
       if (this.#gossip.waiting === 0) this.#gossipMs = arrival.nowMs + 2 * this.#options.gossipMs;
