@@ -12,8 +12,15 @@ const RETRY = { firstMs: FIRST_MS, maxMs: 15_000 };
 /** Members of older releases never acknowledge. */
 const ATTEMPTS_MAX = 10;
 const MEMBERS_MAX = 1024;
+/**
+ * A notice waits this long after the loss for a member that we list as dead, ms. We may be the only one who does, after
+ * an outage of our own. A longer outage is a gap in itself (cluster/runtime/absences.ts).
+ */
+const AWAY_MS = 15_000;
 
 interface Owed {
+  readonly member: MemberRef;
+  lostMs: number;
   /** Changes with each loss, so that the ack of an earlier notice does not settle a later loss. */
   serial: number;
   attempts: number;
@@ -33,8 +40,12 @@ export class LossNotices {
     this.#port = port;
   }
 
-  add(nowMs: number, { name }: MemberRef): void {
-    const owed = this.#owed.get(name) ?? { serial: 0, attempts: 0, dueMs: Number.POSITIVE_INFINITY };
+  add(nowMs: number, member: MemberRef): void {
+    const { name } = member;
+    const known = this.#owed.get(name);
+    const owed =
+      known?.member === member ? known : { member, lostMs: 0, serial: 0, attempts: 0, dueMs: Number.POSITIVE_INFINITY };
+    owed.lostMs = nowMs;
     if (owed.attempts > 0) owed.serial = (owed.serial + 1) & 255;
     owed.attempts = 0;
     owed.dueMs = Math.min(owed.dueMs, nowMs + FIRST_MS);
@@ -57,14 +68,14 @@ export class LossNotices {
     if (nowMs < this.dueMs) return;
     this.dueMs = Number.POSITIVE_INFINITY;
     for (const [name, owed] of this.#owed) {
-      // A member that was declared dead learns of its gap from the event `rejoined`.
       const member = this.#port.find(name);
-      if (!member || owed.attempts === ATTEMPTS_MAX) {
+      const isOwed = member ? member === owed.member : nowMs < owed.lostMs + AWAY_MS;
+      if (!isOwed || owed.attempts === ATTEMPTS_MAX) {
         this.#owed.delete(name);
         continue;
       }
       if (owed.dueMs <= nowMs) {
-        this.#port.send(member, Uint8Array.of(NOTICE, owed.serial));
+        if (member) this.#port.send(member, Uint8Array.of(NOTICE, owed.serial));
         owed.dueMs = nowMs + backoffMs(RETRY, ++owed.attempts, this.#port.random());
       }
       this.dueMs = Math.min(this.dueMs, owed.dueMs);
