@@ -27,8 +27,8 @@ it.for([0, 2500, 14_000])('a member that is back after %i ms gets one notice', (
   expect(noticesAfter(returnMs, true)).toBe(1);
 });
 
-it('a new process with the same name gets none', () => {
-  expect(noticesAfter(2500, false)).toBe(0);
+it('a new process with the same name gets one only if it has replaced the old one at once', () => {
+  expect([noticesAfter(50, false), noticesAfter(2500, false)]).toEqual([1, 0]);
 });
 
 it('a member that stays away is forgotten', () => {

@@ -16,11 +16,11 @@ const MEMBERS_MAX = 1024;
  * A notice waits this long after the loss for a member that we list as dead, ms. We may be the only one who does, after
  * an outage of our own. A longer outage is a gap in itself (cluster/runtime/absences.ts).
  */
-const AWAY_MS = 15_000;
+const AWAY = { forMs: 15_000, checkMs: 1000 };
 
 interface Owed {
-  readonly member: MemberRef;
-  lostMs: number;
+  /** The last loss. Until the member is listed as dead, a new process with its name may have missed the message too. */
+  loss: { readonly member: MemberRef; readonly atMs: number; wasAway: boolean };
   /** Changes with each loss, so that the ack of an earlier notice does not settle a later loss. */
   serial: number;
   attempts: number;
@@ -42,10 +42,9 @@ export class LossNotices {
 
   add(nowMs: number, member: MemberRef): void {
     const { name } = member;
-    const known = this.#owed.get(name);
-    const owed =
-      known?.member === member ? known : { member, lostMs: 0, serial: 0, attempts: 0, dueMs: Number.POSITIVE_INFINITY };
-    owed.lostMs = nowMs;
+    const loss = { member, atMs: nowMs, wasAway: false };
+    const owed = this.#owed.get(name) ?? { loss, serial: 0, attempts: 0, dueMs: Number.POSITIVE_INFINITY };
+    owed.loss = loss;
     if (owed.attempts > 0) owed.serial = (owed.serial + 1) & 255;
     owed.attempts = 0;
     owed.dueMs = Math.min(owed.dueMs, nowMs + FIRST_MS);
@@ -68,14 +67,17 @@ export class LossNotices {
     if (nowMs < this.dueMs) return;
     this.dueMs = Number.POSITIVE_INFINITY;
     for (const [name, owed] of this.#owed) {
+      const { loss } = owed;
       const member = this.#port.find(name);
-      const isOwed = member ? member === owed.member : nowMs < owed.lostMs + AWAY_MS;
+      loss.wasAway ||= !member;
+      const isOwed = member ? !loss.wasAway || member === loss.member : nowMs < loss.atMs + AWAY.forMs;
       if (!isOwed || owed.attempts === ATTEMPTS_MAX) {
         this.#owed.delete(name);
         continue;
       }
-      if (owed.dueMs <= nowMs) {
-        if (member) this.#port.send(member, Uint8Array.of(NOTICE, owed.serial));
+      if (!member) owed.dueMs = nowMs + AWAY.checkMs;
+      else if (owed.dueMs <= nowMs) {
+        this.#port.send(member, Uint8Array.of(NOTICE, owed.serial));
         owed.dueMs = nowMs + backoffMs(RETRY, ++owed.attempts, this.#port.random());
       }
       this.dueMs = Math.min(this.dueMs, owed.dueMs);
