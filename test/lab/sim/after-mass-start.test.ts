@@ -91,24 +91,21 @@ describe.for(sweep([1], [1, 2, 3, 4]))('inline members after a mass start (seed 
 
   describe('a member that has missed the join of its successor', () => {
     /** The watcher takes the member after its true successor for that one, and gets no heartbeats from it. */
-    async function outdated({ isInline = true, wasOverloaded = true } = {}) {
+    async function outdated() {
       const [watcher, missed, watched] = NEIGHBOURS;
-      const sim = new Simulation({ seed, tuning: { isInline } });
+      const sim = new Simulation({ seed, tuning: { isInline: true } });
       const aliveFilter = ({ name }) => name !== missed;
       for (const name of NEIGHBOURS)
         if (name !== missed) sim.addNode(name, name === watcher ? { tuning: { aliveFilter } } : {});
       sim.acquaint();
       sim.addNode(missed, { seeds: [NEIGHBOURS[100]] });
-      for (let round = 0; round < 20; round++) {
-        if (wasOverloaded) sim.pause(watcher, 70);
-        await sim.runAsync(100);
-      }
+      await sim.runAsync(2000);
       expect(sim.node(watcher).engine.member(missed)).toBeUndefined();
       const isDead = () => sim.node(NEIGHBOURS[100]).engine.member(watched).status === STATUS.dead;
-      return { sim, missed, watched, isDead };
+      return { sim, watched, isDead };
     }
 
-    it('does not accuse the next member while that one is busy after an overload', async () => {
+    it('does not accuse the next member while that one is busy', async () => {
       const { sim, watched, isDead } = await outdated();
       occupy({ sim }, [watched]);
       await sim.runAsync(3000);
@@ -119,16 +116,6 @@ describe.for(sweep([1], [1, 2, 3, 4]))('inline members after a mass start (seed 
       const { sim, watched, isDead } = await outdated();
       sim.pause(watched, 60_000);
       expect(await sim.untilAsync(isDead, 30_000)).toBeLessThan(1000);
-    });
-
-    it('without overload, detects a failure of the next member as fast as otherwise if that successor is deaf', async () => {
-      const untilDetected = async (isInline) => {
-        const { sim, missed, watched, isDead } = await outdated({ isInline, wasOverloaded: false });
-        sim.rule(({ to }) => (to === missed ? 'drop' : undefined));
-        sim.crash(watched);
-        return sim.untilAsync(isDead, 30_000);
-      };
-      expect(await untilDetected(true)).toBeLessThanOrEqual((await untilDetected(false)) + 50);
     });
   });
 

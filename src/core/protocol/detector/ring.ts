@@ -190,18 +190,13 @@ export class Ring {
     return slot === this.#successor.slot && nowMs <= heardMs + ringIntervalMs + graceMs;
   }
 
-  /**
-   * True when a heartbeat of the probed member has arrived since the probe began. After an overload, one of a nearer
-   * successor counts too. Otherwise it does not, because that successor may be unable to receive, and so to watch.
-   */
+  /** True when a heartbeat has arrived since the probe began: from the probed member, or from a nearer successor. */
   isSatisfied({ slot, startMs }: RingProbe): boolean {
     if (slot === this.#heartbeatSlot && this.#heartbeatMs > startMs) return true;
-    const { massStart, members } = this.#context;
-    const isSuccessorHeard = this.heartbeats.hasHeard(this.#successor) && this.heartbeats.heardMs > startMs;
-    if (!massStart.followsOverload) return isSuccessorHeard && slot === this.#successor.slot;
-    const distance = ringDistance(this.#position, members.ringPosition(slot));
+    const distance = ringDistance(this.#position, this.#context.members.ringPosition(slot));
     if (this.#unknown && this.#unknown.distance < distance && this.#unknown.heardMs > startMs) return true;
-    return isSuccessorHeard && this.#successor.distance <= distance;
+    const { heartbeats } = this;
+    return this.#successor.distance <= distance && heartbeats.hasHeard(this.#successor) && heartbeats.heardMs > startMs;
   }
 
   onAck(nowMs: number, probe: RingProbe, isForwarded: boolean): void {

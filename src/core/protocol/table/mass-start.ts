@@ -73,25 +73,16 @@ export class MassStart implements MassStartView {
     return this.isPossible && this.#parts.timers.nowMs - this.#failedMs > CALM_MS;
   }
 
-  /** The time since the leaders had to begin releasing the last announcement, ms. */
-  get #releasingMs(): number {
-    return this.#parts.timers.nowMs - this.#announcedMs - START_HELD_MS;
-  }
-
   get isUnderWay(): boolean {
     const { timers } = this.#parts;
     if (!this.#hasLasted && timers.overloadedForMs < LASTING_MS) return false;
-    return this.#releasingMs < RELEASE_MS.usual || (this.#releasingMs < RELEASE_MS.most && timers.isOverloaded);
+    const releasingMs = timers.nowMs - this.#announcedMs - START_HELD_MS;
+    return releasingMs < RELEASE_MS.usual || (releasingMs < RELEASE_MS.most && timers.isOverloaded);
   }
 
   /** True while announcements keep coming. A lone one that follows them is not held. */
   get isBatching(): boolean {
-    return this.isUnderWay && this.#releasingMs < RELEASE_MS.usual;
-  }
-
-  /** True during an overload and shortly after it. */
-  get followsOverload(): boolean {
-    return this.#parts.timers.calmMs < CALM_MS;
+    return this.isUnderWay && this.#parts.timers.nowMs - this.#announcedMs < START_HELD_MS + RELEASE_MS.usual;
   }
 
   /**
@@ -100,8 +91,9 @@ export class MassStart implements MassStartView {
    */
   get trustsHeartbeats(): boolean {
     if (!this.#parts.config.isInline) return false;
-    const sinceMs = this.#parts.timers.nowMs - Math.max(this.#joinedMs, this.#expectedMs);
-    return sinceMs < (this.followsOverload ? AFTERMATH_MS : CALM_MS) && this.#mayHold;
+    const { nowMs, calmMs } = this.#parts.timers;
+    const sinceMs = nowMs - Math.max(this.#joinedMs, this.#expectedMs);
+    return sinceMs < AFTERMATH_MS && Math.min(sinceMs, calmMs) < CALM_MS && this.#mayHold;
   }
 
   /**
