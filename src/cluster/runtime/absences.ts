@@ -30,6 +30,8 @@ export interface AbsencesPort extends LayerCaller {
   /** When this member last broadcast with a topic. */
   broadcastMs(): number;
   gap(reason: 'failure' | 'partition'): void;
+  /** Tells a member that it has missed a broadcast. */
+  reportLoss(member: string): void;
 }
 
 /**
@@ -52,6 +54,8 @@ interface Absence {
   readonly startedMs: number;
   readonly fromMs: number;
   untilMs?: number;
+  /** When we last answered the member's question about it. */
+  answeredMs?: number;
   stage: StageOf<typeof ABSENCE>;
 }
 
@@ -67,6 +71,8 @@ export class Absences {
   readonly #absences = new BoundedMap<string, Absence>(ABSENCES_MAX);
   readonly #outages: Outages;
   readonly #zoneOutages: Outages;
+  /** Cancel the waits for the questions of returned members. */
+  readonly #waits = new Set<() => void>();
   /**
    * When a process last joined for the first time, or left. Such a process has no queue for a member that is away at
    * that time, and cannot report its losses. So that member gets a gap when it returns.
@@ -104,12 +110,14 @@ export class Absences {
     this.isWatched = false;
     this.#outages.stop();
     this.#zoneOutages.stop();
+    for (const cancel of this.#waits) cancel();
   }
 
   #mayHaveMissed(member: string): boolean {
     const nowMs = this.#port.clock.now();
     const absence = this.#absences.get(member);
     if (!absence || nowMs - (absence.untilMs ?? nowMs) > ASKED_MS) return nowMs - this.#port.broadcastMs() < ASKED_MS;
+    absence.answeredMs = nowMs;
     return absence.stage !== 'covered';
   }
 
@@ -145,11 +153,25 @@ export class Absences {
       absence.stage = ABSENCE.transition(absence.stage, isShort ? shortReturn : 'late return');
       if (isShort) this.#ask(name);
       else this.#gap('partition');
+      if (isShort && broadcastMs() >= absence.fromMs) this.#awaitQuestion(name, broadcastMs());
       return;
     }
     this.#absences.delete(name);
     this.#turnoverMs = clock.now();
     if (startedMs > 0 && clock.wallMs() - Math.max(startedMs, this.#startedMs) > REPAIRED_MS) this.#gap('partition');
+  }
+
+  /**
+   * Our broadcast at `lostMs` has left out a member that we listed as dead. It will not ask if it has never listed us so
+   * and was on the larger side, as in another zone. Then we tell it.
+   */
+  #awaitQuestion(member: string, lostMs: number): void {
+    const cancel = this.#port.clock.after(ANSWER_MS, () => {
+      this.#waits.delete(cancel);
+      const absence = this.#absences.get(member);
+      if (absence && (absence.answeredMs ?? Number.NEGATIVE_INFINITY) < lostMs) this.#port.reportLoss(member);
+    });
+    this.#waits.add(cancel);
   }
 
   /** Reports a gap unless this member, or else every member, rules it out. */
