@@ -4,7 +4,7 @@ import type { Clock } from '../../core/util/clock.ts';
 import { ANY, type StageOf, StateMachine } from '../../core/util/state-machine.ts';
 import { STATUS } from '../../core/wire/constants.ts';
 import { callLayer, type LayerCaller } from '../../features/layers/call.ts';
-import { OUTCOME, REQUEST_KIND } from '../../features/layers/messages/requests.ts';
+import { type AskResult, OUTCOME, REQUEST_KIND } from '../../features/layers/messages/requests.ts';
 import { Outages } from '../../features/topics/outages.ts';
 import { NOTICE } from '../../features/topics/wire.ts';
 
@@ -20,6 +20,8 @@ const ASKING_MEMBERS_MAX = 512;
 const ABSENCES_MAX = 1024;
 /** The answer that rules a gap out. Older releases answer with no bytes. */
 const NOTHING_MISSED = 1;
+/** The unit of the age in NOTICE.leftOut, ms. */
+const AGE_UNIT_MS = 100;
 
 export interface AbsencesPort extends LayerCaller {
   readonly clock: Clock;
@@ -30,8 +32,6 @@ export interface AbsencesPort extends LayerCaller {
   /** When this member last broadcast with a topic. */
   broadcastMs(): number;
   gap(reason: 'failure' | 'partition'): void;
-  /** Tells a member that it has missed a broadcast. */
-  reportLoss(member: string): void;
 }
 
 /**
@@ -54,8 +54,6 @@ interface Absence {
   readonly startedMs: number;
   readonly fromMs: number;
   untilMs?: number;
-  /** When we last answered the member's question about it. */
-  answeredMs?: number;
   stage: StageOf<typeof ABSENCE>;
 }
 
@@ -64,26 +62,35 @@ interface Absence {
  * survive a short outage, but broadcasts do not. So after one, this member asks whether there were any.
  */
 export class Absences {
-  /** False until the program subscribes. */
-  isWatched = false;
   readonly #port: AbsencesPort;
   readonly #startedMs: number;
   readonly #absences = new BoundedMap<string, Absence>(ABSENCES_MAX);
   readonly #outages: Outages;
   readonly #zoneOutages: Outages;
-  /** Cancel the waits for the questions of returned members. */
-  readonly #waits = new Set<() => void>();
   /**
    * When a process last joined for the first time, or left. Such a process has no queue for a member that is away at
    * that time, and cannot report its losses. So that member gets a gap when it returns.
    */
   #turnoverMs = Number.NEGATIVE_INFINITY;
+  /** When the program first subscribed, or last got a gap from us. Earlier losses need none. */
+  #informedMs: number | undefined;
+  /** Cancel the notices that are not due yet (see #planNotice()). */
+  readonly #notices = new Set<() => void>();
 
   constructor(port: AbsencesPort) {
     this.#port = port;
     this.#startedMs = port.clock.wallMs();
     this.#outages = new Outages(port.clock, () => this.#gap('failure'));
     this.#zoneOutages = new Outages(port.clock, () => this.#gap('partition'));
+  }
+
+  /** False until the program subscribes. */
+  get isWatched(): boolean {
+    return this.#informedMs !== undefined;
+  }
+
+  watch(): void {
+    this.#informedMs ??= this.#port.clock.now();
   }
 
   onEvent(event: GossipEvent): void {
@@ -95,10 +102,14 @@ export class Absences {
     else if (event.type === 'leave') this.#turnoverMs = this.#port.clock.now();
   }
 
-  /** Answers the question of another member. Returns false when the event is none. */
+  /** Answers the question or notice of another member. Returns false when the event is neither. */
   answers(event: GossipEvent): boolean {
     const isNotice = event.type === 'request' && event.requestKind === REQUEST_KIND.routing;
-    if (!isNotice || event.payload[0] !== NOTICE.missed) return false;
+    if (!isNotice) return false;
+    const [kind, age = 0] = event.payload;
+    if (kind !== NOTICE.missed && kind !== NOTICE.leftOut) return false;
+    const lostMs = this.#port.clock.now() - age * AGE_UNIT_MS;
+    if (kind === NOTICE.leftOut && lostMs >= (this.#informedMs ?? lostMs)) this.#gap('partition');
     const data = Uint8Array.of(this.#mayHaveMissed(event.from) ? 0 : NOTHING_MISSED);
     const answer = { to: event.from, id: event.id, outcome: OUTCOME.answer, data };
     // The call fails only when the node has stopped.
@@ -107,17 +118,16 @@ export class Absences {
   }
 
   stop(): void {
-    this.isWatched = false;
+    this.#informedMs = undefined;
+    for (const cancel of this.#notices) cancel();
     this.#outages.stop();
     this.#zoneOutages.stop();
-    for (const cancel of this.#waits) cancel();
   }
 
   #mayHaveMissed(member: string): boolean {
     const nowMs = this.#port.clock.now();
     const absence = this.#absences.get(member);
     if (!absence || nowMs - (absence.untilMs ?? nowMs) > ASKED_MS) return nowMs - this.#port.broadcastMs() < ASKED_MS;
-    absence.answeredMs = nowMs;
     return absence.stage !== 'covered';
   }
 
@@ -153,7 +163,7 @@ export class Absences {
       absence.stage = ABSENCE.transition(absence.stage, isShort ? shortReturn : 'late return');
       if (isShort) this.#ask(name);
       else this.#gap('partition');
-      if (isShort && broadcastMs() >= absence.fromMs) this.#awaitQuestion(name, broadcastMs());
+      if (isShort && broadcastMs() >= absence.fromMs) this.#planNotice(name, broadcastMs());
       return;
     }
     this.#absences.delete(name);
@@ -162,16 +172,23 @@ export class Absences {
   }
 
   /**
-   * Our broadcast at `lostMs` has left out a member that we listed as dead. It will not ask if it has never listed us so
-   * and was on the larger side, as in another zone. Then we tell it.
+   * Our broadcast at `lostMs` has left out a member that we listed as dead. That member does not ask if it was on the
+   * larger side and has never listed us as dead, as in another zone. The wait lets all others get their gap by asking.
    */
-  #awaitQuestion(member: string, lostMs: number): void {
-    const cancel = this.#port.clock.after(ANSWER_MS, () => {
-      this.#waits.delete(cancel);
-      const absence = this.#absences.get(member);
-      if (absence && (absence.answeredMs ?? Number.NEGATIVE_INFINITY) < lostMs) this.#port.reportLoss(member);
+  #planNotice(member: string, lostMs: number): void {
+    const { clock, hasProgram } = this.#port;
+    const cancel = clock.after(ANSWER_MS, () => {
+      this.#notices.delete(cancel);
+      const age = Math.min(255, Math.floor((clock.now() - lostMs) / AGE_UNIT_MS));
+      if (hasProgram(member)) void this.#request([member], Uint8Array.of(NOTICE.leftOut, age));
     });
-    this.#waits.add(cancel);
+    this.#notices.add(cancel);
+  }
+
+  /** Resolves with undefined when the node has stopped. */
+  #request(to: string[], data: Uint8Array): Promise<AskResult | undefined> {
+    const request = { to, requestKind: REQUEST_KIND.routing, data, timeoutMs: ANSWER_MS };
+    return callLayer(this.#port, 'messages', 'ask', request).catch(() => undefined);
   }
 
   /** Reports a gap unless this member, or else every member, rules it out. */
@@ -182,13 +199,7 @@ export class Absences {
       const others = port.living(ASKING_MEMBERS_MAX)?.filter(port.maySend);
       if (!others) return this.#gap('partition');
       const to = (member === undefined ? others.map(({ name }) => name) : [member]).filter(port.hasProgram);
-      const request = {
-        to,
-        requestKind: REQUEST_KIND.routing,
-        data: Uint8Array.of(NOTICE.missed),
-        timeoutMs: ANSWER_MS,
-      };
-      const result = await callLayer(port, 'messages', 'ask', request).catch(() => undefined);
+      const result = await this.#request(to, Uint8Array.of(NOTICE.missed));
       // A member that is away again is asked when it returns.
       const isRuledOut =
         result?.silent.every((name) => this.#outages.has(name)) &&
@@ -198,6 +209,8 @@ export class Absences {
   }
 
   #gap(reason: 'failure' | 'partition'): void {
-    if (this.isWatched) this.#port.gap(reason);
+    if (!this.isWatched) return;
+    this.#informedMs = this.#port.clock.now();
+    this.#port.gap(reason);
   }
 }

@@ -300,13 +300,6 @@ export class CommandRunner {
     return outcome.value as T;
   }
 
-  /** Tells a member that it has missed a broadcast with a topic. */
-  async reportLoss(member: string): Promise<void> {
-    await this.#onLayer(topics.name, (engine, now) =>
-      engine.callBuiltIn(now, topics, (layer, answer) => answer(layer.reportLoss(now, member))),
-    );
-  }
-
   #onTree<T>(
     hasTopic: boolean,
     step: (tree: Broadcast, nowMs: number, answer: (value: T | Error) => void) => void,

@@ -55,8 +55,6 @@ export class RuntimeCore {
       maySend: ({ name, extended }) => extended && name !== engine.config.name,
       hasProgram: (name) => parts.hasProgram?.(name) !== false,
       broadcastMs: () => this.commands.topicBroadcastMs,
-      // This fails only when the node has stopped.
-      reportLoss: (name) => void this.commands.reportLoss(name).catch(() => undefined),
       gap: (reason) => {
         // The gap follows the events of the running turn, if there is one.
         if (this.#events.push(gapEvent(reason)) === 1) clock.soon(() => this.#events.length > 0 && this.onTurnEnd());
@@ -72,9 +70,7 @@ export class RuntimeCore {
       keyring,
       turn: (step) => driver.turn(step),
       renewLeases: (request) => driver.renewLeases(request),
-      watchGaps: () => {
-        this.#absences.isWatched = true;
-      },
+      watchGaps: () => this.#absences.watch(),
       stats: () => this.#stats(),
       leaving: () => parts.rejoiner.stop(),
     });

@@ -105,11 +105,6 @@ export class Topics implements BuiltInLayer, TreeDelivery {
     this.#lossNotices.add(nowMs, member);
   }
 
-  reportLoss(nowMs: number, name: string): void {
-    const member = this.#port.find(name);
-    if (member && this.#port.has(member)) this.gaveUp(nowMs, member);
-  }
-
   get #lossNotices(): LossNotices {
     this.#notices ??= new LossNotices(this.#port);
     return this.#notices;
