@@ -22,6 +22,7 @@ export class MessageProgram {
   readonly #ledger: MessageLedger;
   readonly #process: string;
   readonly #subscriptions = new Map<string, () => void>();
+  #workedId = -1;
   #inbox: Listener | undefined;
   #busyUntilMs = 0;
 
@@ -93,13 +94,10 @@ export class MessageProgram {
     const unsubscribe = this.cluster.subscribe(
       topic,
       (message) => {
-        ledger.receive(
-          listener,
-          new DataView(message.data.buffer, message.data.byteOffset).getUint32(0),
-          message.topic,
-        );
+        const id = new DataView(message.data.buffer, message.data.byteOffset).getUint32(0);
+        ledger.receive(listener, id, message.topic);
         this.heardMs.set(message.from, this.#simulation.nowMs);
-        this.#work();
+        this.#work(id);
       },
       { prefix: listener.isPrefix, onGap: () => ledger.gap(listener) },
     );
@@ -114,9 +112,13 @@ export class MessageProgram {
     return listener;
   }
 
-  /** Code takes no virtual time, so a slow listener blocks its event loop afterwards. */
-  #work(): void {
-    if (this.messageMs === 0) return;
+  /**
+   * Code takes no virtual time, so a slow listener blocks its event loop afterwards. A turn therefore delivers 256
+   * messages, where a real one would end after the first. Each message counts once, however many listeners get it.
+   */
+  #work(id: number): void {
+    if (this.messageMs === 0 || id === this.#workedId) return;
+    this.#workedId = id;
     const { nowMs } = this.#simulation;
     this.#busyUntilMs = Math.max(this.#busyUntilMs, nowMs) + this.messageMs;
     this.#simulation.block(this.cluster.name, this.#busyUntilMs - nowMs);
