@@ -74,8 +74,8 @@ export class Absences {
   #turnoverMs = Number.NEGATIVE_INFINITY;
   /** When the program first subscribed, or last got a gap from us. Earlier losses need none. */
   #informedMs: number | undefined;
-  /** Cancel the notices that are not due yet (see #planNotice()). */
-  readonly #notices = new Set<() => void>();
+  /** Cancel the notices that are not due yet, by member (see #planNotice()). */
+  readonly #notices = new Map<string, () => void>();
 
   constructor(port: AbsencesPort) {
     this.#port = port;
@@ -110,6 +110,7 @@ export class Absences {
     if (kind !== NOTICE.missed && kind !== NOTICE.leftOut) return false;
     const lostMs = this.#port.clock.now() - age * AGE_UNIT_MS;
     if (kind === NOTICE.leftOut && lostMs >= (this.#informedMs ?? lostMs)) this.#gap('partition');
+    if (kind === NOTICE.missed) this.#cancelNotice(event.from);
     const data = Uint8Array.of(this.#mayHaveMissed(event.from) ? 0 : NOTHING_MISSED);
     const answer = { to: event.from, id: event.id, outcome: OUTCOME.answer, data };
     // The call fails only when the node has stopped.
@@ -119,7 +120,7 @@ export class Absences {
 
   stop(): void {
     this.#informedMs = undefined;
-    for (const cancel of this.#notices) cancel();
+    for (const cancel of this.#notices.values()) cancel();
     this.#outages.stop();
     this.#zoneOutages.stop();
   }
@@ -176,13 +177,20 @@ export class Absences {
    * larger side and has never listed us as dead, as in another zone. The wait lets all others get their gap by asking.
    */
   #planNotice(member: string, lostMs: number): void {
-    const { clock, hasProgram } = this.#port;
+    const { clock, hasProgram, living } = this.#port;
+    this.#cancelNotice(member);
     const cancel = clock.after(ANSWER_MS, () => {
-      this.#notices.delete(cancel);
+      this.#notices.delete(member);
+      if (!hasProgram(member) || !living(ASKING_MEMBERS_MAX)) return;
       const age = Math.min(255, Math.floor((clock.now() - lostMs) / AGE_UNIT_MS));
-      if (hasProgram(member)) void this.#request([member], Uint8Array.of(NOTICE.leftOut, age));
+      void this.#request([member], Uint8Array.of(NOTICE.leftOut, age));
     });
-    this.#notices.add(cancel);
+    this.#notices.set(member, cancel);
+  }
+
+  #cancelNotice(member: string): void {
+    this.#notices.get(member)?.();
+    this.#notices.delete(member);
   }
 
   /** Resolves with undefined when the node has stopped. */
