@@ -4,7 +4,7 @@ import type { Clock } from '../../core/util/clock.ts';
 import { ANY, type StageOf, StateMachine } from '../../core/util/state-machine.ts';
 import { STATUS } from '../../core/wire/constants.ts';
 import { callLayer, type LayerCaller } from '../../features/layers/call.ts';
-import { type AskResult, OUTCOME, REQUEST_KIND } from '../../features/layers/messages/requests.ts';
+import { OUTCOME, REQUEST_KIND } from '../../features/layers/messages/requests.ts';
 import { Outages } from '../../features/topics/outages.ts';
 import { NOTICE } from '../../features/topics/wire.ts';
 
@@ -20,8 +20,6 @@ const ASKING_MEMBERS_MAX = 512;
 const ABSENCES_MAX = 1024;
 /** The answer that rules a gap out. Older releases answer with no bytes. */
 const NOTHING_MISSED = 1;
-/** The unit of the age in NOTICE.leftOut, ms. */
-const AGE_UNIT_MS = 100;
 
 export interface AbsencesPort extends LayerCaller {
   readonly clock: Clock;
@@ -62,6 +60,8 @@ interface Absence {
  * survive a short outage, but broadcasts do not. So after one, this member asks whether there were any.
  */
 export class Absences {
+  /** False until the program subscribes. */
+  isWatched = false;
   readonly #port: AbsencesPort;
   readonly #startedMs: number;
   readonly #absences = new BoundedMap<string, Absence>(ABSENCES_MAX);
@@ -72,25 +72,12 @@ export class Absences {
    * that time, and cannot report its losses. So that member gets a gap when it returns.
    */
   #turnoverMs = Number.NEGATIVE_INFINITY;
-  /** When the program first subscribed, or last got a gap from us. Earlier losses need none. */
-  #informedMs: number | undefined;
-  /** Cancel the notices that are not due yet, by member (see #planNotice()). */
-  readonly #notices = new Map<string, () => void>();
 
   constructor(port: AbsencesPort) {
     this.#port = port;
     this.#startedMs = port.clock.wallMs();
     this.#outages = new Outages(port.clock, () => this.#gap('failure'));
     this.#zoneOutages = new Outages(port.clock, () => this.#gap('partition'));
-  }
-
-  /** False until the program subscribes. */
-  get isWatched(): boolean {
-    return this.#informedMs !== undefined;
-  }
-
-  watch(): void {
-    this.#informedMs ??= this.#port.clock.now();
   }
 
   onEvent(event: GossipEvent): void {
@@ -102,15 +89,10 @@ export class Absences {
     else if (event.type === 'leave') this.#turnoverMs = this.#port.clock.now();
   }
 
-  /** Answers the question or notice of another member. Returns false when the event is neither. */
+  /** Answers the question of another member. Returns false when the event is none. */
   answers(event: GossipEvent): boolean {
     const isNotice = event.type === 'request' && event.requestKind === REQUEST_KIND.routing;
-    if (!isNotice) return false;
-    const [kind, age = 0] = event.payload;
-    if (kind !== NOTICE.missed && kind !== NOTICE.leftOut) return false;
-    const lostMs = this.#port.clock.now() - age * AGE_UNIT_MS;
-    if (kind === NOTICE.leftOut && lostMs >= (this.#informedMs ?? lostMs)) this.#gap('partition');
-    if (kind === NOTICE.missed) this.#cancelNotice(event.from);
+    if (!isNotice || event.payload[0] !== NOTICE.missed) return false;
     const data = Uint8Array.of(this.#mayHaveMissed(event.from) ? 0 : NOTHING_MISSED);
     const answer = { to: event.from, id: event.id, outcome: OUTCOME.answer, data };
     // The call fails only when the node has stopped.
@@ -119,8 +101,7 @@ export class Absences {
   }
 
   stop(): void {
-    this.#informedMs = undefined;
-    for (const cancel of this.#notices.values()) cancel();
+    this.isWatched = false;
     this.#outages.stop();
     this.#zoneOutages.stop();
   }
@@ -164,39 +145,11 @@ export class Absences {
       absence.stage = ABSENCE.transition(absence.stage, isShort ? shortReturn : 'late return');
       if (isShort) this.#ask(name);
       else this.#gap('partition');
-      if (isShort && broadcastMs() >= absence.fromMs) this.#planNotice(name, broadcastMs());
       return;
     }
     this.#absences.delete(name);
     this.#turnoverMs = clock.now();
     if (startedMs > 0 && clock.wallMs() - Math.max(startedMs, this.#startedMs) > REPAIRED_MS) this.#gap('partition');
-  }
-
-  /**
-   * Our broadcast at `lostMs` has left out a member that we listed as dead. That member does not ask if it was on the
-   * larger side and has never listed us as dead, as in another zone. The wait lets all others get their gap by asking.
-   */
-  #planNotice(member: string, lostMs: number): void {
-    const { clock, hasProgram, living } = this.#port;
-    this.#cancelNotice(member);
-    const cancel = clock.after(ANSWER_MS, () => {
-      this.#notices.delete(member);
-      if (!hasProgram(member) || !living(ASKING_MEMBERS_MAX)) return;
-      const age = Math.min(255, Math.floor((clock.now() - lostMs) / AGE_UNIT_MS));
-      void this.#request([member], Uint8Array.of(NOTICE.leftOut, age));
-    });
-    this.#notices.set(member, cancel);
-  }
-
-  #cancelNotice(member: string): void {
-    this.#notices.get(member)?.();
-    this.#notices.delete(member);
-  }
-
-  /** Resolves with undefined when the node has stopped. */
-  #request(to: string[], data: Uint8Array): Promise<AskResult | undefined> {
-    const request = { to, requestKind: REQUEST_KIND.routing, data, timeoutMs: ANSWER_MS };
-    return callLayer(this.#port, 'messages', 'ask', request).catch(() => undefined);
   }
 
   /** Reports a gap unless this member, or else every member, rules it out. */
@@ -207,7 +160,13 @@ export class Absences {
       const others = port.living(ASKING_MEMBERS_MAX)?.filter(port.maySend);
       if (!others) return this.#gap('partition');
       const to = (member === undefined ? others.map(({ name }) => name) : [member]).filter(port.hasProgram);
-      const result = await this.#request(to, Uint8Array.of(NOTICE.missed));
+      const request = {
+        to,
+        requestKind: REQUEST_KIND.routing,
+        data: Uint8Array.of(NOTICE.missed),
+        timeoutMs: ANSWER_MS,
+      };
+      const result = await callLayer(port, 'messages', 'ask', request).catch(() => undefined);
       // A member that is away again is asked when it returns.
       const isRuledOut =
         result?.silent.every((name) => this.#outages.has(name)) &&
@@ -217,8 +176,6 @@ export class Absences {
   }
 
   #gap(reason: 'failure' | 'partition'): void {
-    if (!this.isWatched) return;
-    this.#informedMs = this.#port.clock.now();
-    this.#port.gap(reason);
+    if (this.isWatched) this.#port.gap(reason);
   }
 }

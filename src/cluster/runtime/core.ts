@@ -70,7 +70,9 @@ export class RuntimeCore {
       keyring,
       turn: (step) => driver.turn(step),
       renewLeases: (request) => driver.renewLeases(request),
-      watchGaps: () => this.#absences.watch(),
+      watchGaps: () => {
+        this.#absences.isWatched = true;
+      },
       stats: () => this.#stats(),
       leaving: () => parts.rejoiner.stop(),
     });

@@ -46,8 +46,6 @@ export const NOTICE = {
   missed: 3,
   /** The sender is about to end its subscriptions, so owners() must choose others (calls/leavers.ts). */
   leaving: 4,
-  /** `age u8`: the sender has broadcast this many tenths of a second ago, while it listed the receiver as dead. */
-  leftOut: 5,
 } as const;
 
 /** A member may have missed messages of this topic, the latest of them `ageMs` ago. '' stands for any topic. */

@@ -12,15 +12,8 @@ const RETRY = { firstMs: FIRST_MS, maxMs: 15_000 };
 /** Members of older releases never acknowledge. */
 const ATTEMPTS_MAX = 10;
 const MEMBERS_MAX = 1024;
-/**
- * A notice waits this long after the loss for a member that we list as dead, ms. We may be the only one who does, after
- * an outage of our own. A longer outage is a gap in itself (cluster/runtime/absences.ts).
- */
-const AWAY = { forMs: 15_000, checkMs: 1000 };
 
 interface Owed {
-  /** The last loss. Until the member is listed as dead, a new process with its name may have missed the message too. */
-  loss: { readonly member: MemberRef; readonly atMs: number; wasAway: boolean };
   /** Changes with each loss, so that the ack of an earlier notice does not settle a later loss. */
   serial: number;
   attempts: number;
@@ -40,11 +33,8 @@ export class LossNotices {
     this.#port = port;
   }
 
-  add(nowMs: number, member: MemberRef): void {
-    const { name } = member;
-    const loss = { member, atMs: nowMs, wasAway: false };
-    const owed = this.#owed.get(name) ?? { loss, serial: 0, attempts: 0, dueMs: Number.POSITIVE_INFINITY };
-    owed.loss = loss;
+  add(nowMs: number, { name }: MemberRef): void {
+    const owed = this.#owed.get(name) ?? { serial: 0, attempts: 0, dueMs: Number.POSITIVE_INFINITY };
     if (owed.attempts > 0) owed.serial = (owed.serial + 1) & 255;
     owed.attempts = 0;
     owed.dueMs = Math.min(owed.dueMs, nowMs + FIRST_MS);
@@ -67,16 +57,13 @@ export class LossNotices {
     if (nowMs < this.dueMs) return;
     this.dueMs = Number.POSITIVE_INFINITY;
     for (const [name, owed] of this.#owed) {
-      const { loss } = owed;
+      // A member that was declared dead learns of its gap from the event `rejoined`.
       const member = this.#port.find(name);
-      loss.wasAway ||= !member;
-      const isOwed = member ? !loss.wasAway || member === loss.member : nowMs < loss.atMs + AWAY.forMs;
-      if (!isOwed || owed.attempts === ATTEMPTS_MAX) {
+      if (!member || owed.attempts === ATTEMPTS_MAX) {
         this.#owed.delete(name);
         continue;
       }
-      if (!member) owed.dueMs = nowMs + AWAY.checkMs;
-      else if (owed.dueMs <= nowMs) {
+      if (owed.dueMs <= nowMs) {
         this.#port.send(member, Uint8Array.of(NOTICE, owed.serial));
         owed.dueMs = nowMs + backoffMs(RETRY, ++owed.attempts, this.#port.random());
       }
