@@ -1,6 +1,6 @@
 import { BoundedMap } from '../../core/util/bounded-map.ts';
 import { latin1 } from '../../core/util/bytes.ts';
-import { headOf, type NotedRecord, packRecords, readRecords } from '../../core/wire/record-notes.ts';
+import { countFirstRecords, headOf, type NotedRecord, packRecords, readRecords } from '../../core/wire/record-notes.ts';
 
 /** Longer notes are not held. Maps send none, because they do not fit into a packet. */
 const NOTE_BYTES_MAX = 2048;
@@ -18,7 +18,7 @@ interface HeldMap {
  */
 export class FirstRecords {
   readonly #maps = new Map<string, HeldMap>();
-  /** The latest records that were held. Further copies of them come from the other zones. */
+  /** The latest records that were held or passed. Copies come from other zones, and from the writers' neighbours. */
   readonly #seen = new BoundedMap<string, true>(REMEMBERED_MAX);
 
   /**
@@ -33,17 +33,23 @@ export class FirstRecords {
     const map: HeldMap = this.#maps.get(name) ?? { head, writers: new Set(), records: [] };
     const begun = new Set(records.filter(({ sequence }) => sequence === 1).map(({ writer }) => writer));
     if (!records.every(({ writer }) => begun.has(writer) || map.writers.has(writer))) return false;
-    const idOf = ({ sequence, writer }: NotedRecord): string => `${name}${sequence} ${writer}`;
-    const added = records.filter((record) => !this.#seen.has(idOf(record)));
+    const added = records.filter((record) => !this.#seen.has(idOf(name, record)));
     if (added.length === 0) return true;
     if (!hasRoom(Math.ceil((note.length * added.length) / records.length))) return false;
     this.#maps.set(name, map);
     for (const record of added) {
       map.writers.add(record.writer);
       map.records.push(record);
-      this.#seen.set(idOf(record), true);
+      this.#seen.set(idOf(name, record), true);
     }
     return true;
+  }
+
+  /** Call this for a note that is forwarded at once. A copy of a first record in it must not make its writer new again. */
+  pass(note: Uint8Array): void {
+    if (note.length > NOTE_BYTES_MAX || countFirstRecords(note) === 0) return;
+    const name = latin1(headOf(note));
+    for (const record of readRecords(note) ?? []) this.#seen.set(idOf(name, record), true);
   }
 
   /** Returns the records in notes of up to `bytesMax` bytes, and forgets them. */
@@ -52,4 +58,8 @@ export class FirstRecords {
     this.#maps.clear();
     return notes;
   }
+}
+
+function idOf(mapName: string, { sequence, writer }: NotedRecord): string {
+  return `${mapName}${sequence} ${writer}`;
 }

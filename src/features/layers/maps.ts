@@ -61,7 +61,7 @@ export class Maps implements Layer {
       const mayBeHeld = id === SERVICES_ID && massStart.isPossible;
       if (body[2] === HOPS.batched) massStart.noteBatch();
       else if (mayBeHeld) massStart.note(countFirstRecords(body));
-      if (body[2] === HOPS.first) this.#forward(withHops(body, HOPS.last), mayBeHeld && massStart.isBatching);
+      if (body[2] === HOPS.first) this.#forward(withHops(body, HOPS.last), mayBeHeld);
       if (!this.#ids.has(id)) return;
     }
     if (!this.#isOpen) return;
@@ -84,18 +84,19 @@ export class Maps implements Layer {
   }
 
   /** Another zone sends its records to two of our members, and a busy zone spreads both copies. One is enough. */
-  #forward(note: Uint8Array, mayHold: boolean): void {
+  #forward(note: Uint8Array, mayBeHeld: boolean): void {
     if (this.#lastForwarded && bytesEqual(note, this.#lastForwarded)) return;
     this.#lastForwarded = note;
-    if (!mayHold || !this.#hold(note)) this.#port.sendOnSlices(undefined, note);
+    if (!mayBeHeld || !this.#hold(withHops(note, HOPS.batched))) this.#port.sendOnSlices(undefined, note);
   }
 
   #hold(note: Uint8Array): boolean {
     this.#held ??= new FirstRecords();
     const held = this.#held;
-    return held.hold(withHops(note, HOPS.batched), (bytes) =>
-      this.#port.holdForSlice(bytes, (bytesMax) => held.take(bytesMax)),
-    );
+    const hasRoom = (bytes: number): boolean => this.#port.holdForSlice(bytes, (bytesMax) => held.take(bytesMax));
+    const isHeld = this.#port.massStart.isBatching && held.hold(note, hasRoom);
+    if (!isHeld) held.pass(note);
+    return isHeld;
   }
 
   #send({ to, bytes, isReliable, isDense, id }: MapUnicast): void {

@@ -1,5 +1,7 @@
 import { expect, it, vi } from 'vitest';
+import { HOPS, SERVICES_MAP } from '../../../src/core/wire/map-notes.ts';
 import { FirstRecords } from '../../../src/features/layers/first-records.ts';
+import { Maps } from '../../../src/features/layers/maps.ts';
 import { entriesIn, entry, noteOf } from '../../helpers/record-notes.ts';
 
 const [A1, A2, B1, B2] = [entry('a#1', 1), entry('a#1', 2), entry('b#1', 1), entry('b#1', 2)];
@@ -61,4 +63,16 @@ it('releases many records in notes of the given size', () => {
   expect(notes.flatMap(entriesIn)).toEqual(entries);
   expect(Math.max(...notes.map(({ length }) => length))).toBeLessThanOrEqual(500);
   expect(notes.length).toBeLessThanOrEqual(5);
+});
+
+it("a leader does not hold a writer's change behind the copy of a first record that it has forwarded", () => {
+  const massStart = { isPossible: true, isBatching: false, note: () => {} };
+  const forwarded = [];
+  const sendOnSlices = (_, note) => forwarded.push(...entriesIn(note));
+  const leader = new Maps({ massStart, holdForSlice: hasRoom, sendOnSlices });
+  const receive = (one) => leader.receive(0, { name: 'c' }, noteOf(SERVICES_MAP, [one]).with(2, HOPS.first));
+  receive(A1);
+  massStart.isBatching = true;
+  for (const one of [B1, A1, A2, B2]) receive(one);
+  expect(forwarded).toEqual([A1, A2]);
 });

@@ -257,6 +257,26 @@ it('under overload, a lone registration is not held', async () => {
   expect(leaders.count()).toBe(0);
 });
 
+it('a first record that reaches no leader spreads as fast in a mass start as otherwise', async () => {
+  const untilAllList = async (isUnderWay: boolean): Promise<number> => {
+    const fleet = formed(1);
+    for (const name of names(0, MEMBERS)) fleet.registryOf(name);
+    await fleet.sim.runAsync(15_000);
+    const underWay = vi.spyOn(MassStart.prototype, 'isUnderWay', 'get').mockReturnValue(isUnderWay);
+    const fromMs = fleet.sim.nowMs;
+    for (const name of names(0, 5)) {
+      const endLoss = fleet.sim.rule(({ from }) => (from === name ? 'drop' : undefined));
+      await fleet.registryOf(name).register({ name, port: 1 });
+      await fleet.sim.runAsync(100);
+      endLoss();
+      await fleet.everywhere((registry) => registry.instances(name).length === 1);
+    }
+    underWay.mockRestore();
+    return fleet.sim.nowMs - fromMs;
+  };
+  expect(await untilAllList(true)).toBeLessThanOrEqual(await untilAllList(false));
+});
+
 it.for(ENDS)(
   'on a throttled machine, a first map does not delay the detection of a member that %s',
   async ([, closeSockets]) => {

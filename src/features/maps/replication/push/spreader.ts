@@ -39,6 +39,8 @@ const BURST_TIMES = 3;
 const REMOTE_COPIES = 2;
 /** How long a new record gets to spread in the other zones before we compare the map with them, ms. */
 const REMOTE_MS = 600;
+/** A record that was written this long before we opened the map is left to the members that had it open, ms. */
+const EARLIER_MS = 2000;
 
 export interface SpreaderOptions {
   /** The pause between anti-entropy exchanges, ms. With 0, this node starts none. */
@@ -77,6 +79,9 @@ export class Spreader {
   readonly pushes: PushLog;
   readonly #once: RecordRumors;
   readonly #gossip: RecordRumors;
+  /** Other members' first records for the slice leaders. They are not paced, so that they never delay our own. */
+  readonly #rescued: RecordRumors;
+  readonly #openedWallMs: number;
   readonly #hub: HubRoute;
   /** Our records that no other zone has been sent yet, and the copies that each zone is still to get. */
   readonly #unshared: RecordRumors;
@@ -119,6 +124,8 @@ export class Spreader {
     this.#unshared = new RecordRumors(store);
     this.#once = new RecordRumors(store);
     this.#gossip = new RecordRumors(store);
+    this.#rescued = new RecordRumors(store);
+    this.#openedWallMs = store.wallMs;
     this.#hub = new HubRoute(store.node, peers, options.gossipMs);
   }
 
@@ -160,14 +167,8 @@ export class Spreader {
     if (arrival?.isDownload && this.#options.intervalMs > 0 && (this.isDirect || !isForAll)) return;
     if (!this.isRepaired) this.#addGossip(slot, isOurs);
     else if (isForAll) this.#addForAll(slot, entry, isOurs);
-    else if (this.#isHeldByLeaders(entry)) return;
-    else if (arrival?.by === 'gossip') this.#addGossip(slot, false);
-    else if (arrival?.by === 'exchange' && arrival.peer === writer) {
-      // We got the record from its writer through an exchange, so the writer's own rumors may have reached nobody.
-      // Gossip the record, but only after a delay, because the writer may still be about to send it.
-      if (this.#gossip.waiting === 0) this.#gossipMs = arrival.nowMs + 2 * this.#options.gossipMs;
-      this.#addGossip(slot, false);
-    }
+    else if (arrival?.by === 'exchange' && arrival.peer === writer) this.#rescue(arrival.nowMs, slot, entry);
+    else if (arrival?.by === 'gossip' && !this.#isHeldByLeaders(entry)) this.#addGossip(slot, false);
   }
 
   /**
@@ -219,6 +220,7 @@ export class Spreader {
 
   /** When tick() is due. */
   get dueMs(): number {
+    if (this.#rescued.waiting > 0) return 0;
     const gossipMs = this.#gossip.waiting > 0 ? this.#gossipMs : Number.POSITIVE_INFINITY;
     return Math.min(this.#onceDueMs, this.#remoteDueMs, gossipMs, this.#compareMs ?? 0, this.#hub.dueMs);
   }
@@ -249,6 +251,7 @@ export class Spreader {
         for (const peer of zone.draw(this.#prng, 1)) this.#port.compare(nowMs, peer);
     }
     if (nowMs >= this.#onceDueMs) this.#sendOnce(nowMs);
+    if (this.#rescued.waiting > 0) this.#sendRecords(this.#rescued, SLICES, RECORDS);
     if (nowMs >= this.#remoteDueMs) this.#sendRemote(nowMs);
     if (nowMs < this.#gossipMs || this.#gossip.waiting === 0) return;
     this.#gossipMs = nowMs + gossipMs;
@@ -268,6 +271,19 @@ export class Spreader {
     else this.#addOnce(slot);
   }
 
+  /** Spreads a record that an exchange has brought from its writer, whose own rumors may have reached nobody. */
+  #rescue(nowMs: number, slot: number, entry: StateEntry): void {
+    if (this.#isHeldByLeaders(entry)) {
+      // The copy of an old record would make the leaders take its writer for a new one, and hold its next change.
+      const isOld = entry.timeMs < this.#openedWallMs - EARLIER_MS;
+      if (!isOld && !this.#rescued.add(slot, 1)) this.#port.overflowed();
+      return;
+    }
+    // Gossip only after a delay, because the writer may still be about to send the record.
+    if (this.#gossip.waiting === 0) this.#gossipMs = nowMs + 2 * this.#options.gossipMs;
+    this.#addGossip(slot, false);
+  }
+
   #addOnce(slot: number): void {
     if (!this.#once.add(slot, 1)) this.#port.overflowed();
   }
@@ -278,9 +294,7 @@ export class Spreader {
     if (hub !== undefined) this.#hub.expect(nowMs, this.#once.slots());
     const to = hub !== undefined ? [hub] : this.isDirect ? near.names : SLICES;
     if (this.pushes.waiting > 0) this.pushes.release(near.names);
-    this.#once.pack(this.#options.packetBytes, PACKETS_MAX, SLICES, (_, packet) =>
-      this.#port.send(to, hub === undefined ? RECORDS : BODY.forwarded, packet),
-    );
+    this.#sendRecords(this.#once, to, hub === undefined ? RECORDS : BODY.forwarded);
     if (nowMs < this.#onceMs) this.#spend(nowMs, near.size);
     this.#onceMs = nowMs + this.#options.gossipMs;
   }
@@ -344,6 +358,11 @@ export class Spreader {
     const times = Math.max(RETRANSMIT_MULT * Math.ceil(Math.log10(n + 1)), Math.min(n - 1, SEND_TO_ALL_MAX));
     const least = isOurs || n <= SEND_TO_ALL_MAX + 1 ? times : BURST_TIMES;
     if (!this.#gossip.add(slot, least, times - least)) this.#port.overflowed();
+  }
+
+  /** Sends each record once, to all of `to`. */
+  #sendRecords(records: RecordRumors, to: readonly string[], kind: number): void {
+    records.pack(this.#options.packetBytes, PACKETS_MAX, SLICES, (_, packet) => this.#port.send(to, kind, packet));
   }
 
   #sendRumors(rumors: RecordRumors, peers: readonly string[]): void {
