@@ -5,6 +5,8 @@ import { ANY, type StageOf, StateMachine } from '../../core/util/state-machine.t
 import { STATUS } from '../../core/wire/constants.ts';
 import { callLayer, type LayerCaller } from '../../features/layers/call.ts';
 import { OUTCOME, REQUEST_KIND } from '../../features/layers/messages/requests.ts';
+import { isMiss } from '../../features/layers/topics/history-checks.ts';
+import type { Return } from '../../features/layers/topics/index.ts';
 import { Outages } from '../../features/topics/outages.ts';
 import { NOTICE } from '../../features/topics/wire.ts';
 
@@ -60,8 +62,6 @@ interface Absence {
  * survive a short outage, but broadcasts do not. So after one, this member asks whether there were any.
  */
 export class Absences {
-  /** False until the program subscribes. */
-  isWatched = false;
   readonly #port: AbsencesPort;
   readonly #startedMs: number;
   readonly #absences = new BoundedMap<string, Absence>(ABSENCES_MAX);
@@ -72,6 +72,10 @@ export class Absences {
    * that time, and cannot report its losses. So that member gets a gap when it returns.
    */
   #turnoverMs = Number.NEGATIVE_INFINITY;
+  /** When the program first subscribed, or all its subscriptions last got a gap. Earlier losses need none. */
+  #informedMs: number | undefined;
+  /** The returns of this turn. */
+  readonly #returns: Return[] = [];
 
   constructor(port: AbsencesPort) {
     this.#port = port;
@@ -80,8 +84,18 @@ export class Absences {
     this.#zoneOutages = new Outages(port.clock, () => this.#gap('partition'));
   }
 
+  /** False until the program subscribes. */
+  get isWatched(): boolean {
+    return this.#informedMs !== undefined;
+  }
+
+  watch(): void {
+    this.#informedMs ??= this.#port.clock.now();
+  }
+
   onEvent(event: GossipEvent): void {
     if (event.type === 'zone') this.#onZone(event.zone, event.isLost);
+    else if (event.type === 'gap' && this.isWatched) this.#informedMs = this.#port.clock.now();
     else if (event.type === 'rejoined') this.#ask();
     else if (!('member' in event && this.#port.maySend(event.member))) return;
     else if (event.type === 'dead') this.#onDead(event.member);
@@ -89,8 +103,12 @@ export class Absences {
     else if (event.type === 'leave') this.#turnoverMs = this.#port.clock.now();
   }
 
-  /** Answers the question of another member. Returns false when the event is none. */
-  answers(event: GossipEvent): boolean {
+  /** Answers the question of another member, or takes the result of a check. Returns false for any other event. */
+  takes(event: GossipEvent): boolean {
+    if (isMiss(event)) {
+      if (this.#port.clock.now() - event.ageMs >= (this.#informedMs ?? 0)) this.#gap('partition');
+      return true;
+    }
     const isNotice = event.type === 'request' && event.requestKind === REQUEST_KIND.routing;
     if (!isNotice || event.payload[0] !== NOTICE.missed) return false;
     const data = Uint8Array.of(this.#mayHaveMissed(event.from) ? 0 : NOTHING_MISSED);
@@ -101,7 +119,7 @@ export class Absences {
   }
 
   stop(): void {
-    this.isWatched = false;
+    this.#informedMs = undefined;
     this.#outages.stop();
     this.#zoneOutages.stop();
   }
@@ -139,6 +157,7 @@ export class Absences {
     const absence = this.#absences.get(name);
     const isShort = this.#outages.end(name, startedMs);
     if (absence?.startedMs === startedMs) {
+      this.#noteReturn({ name, wasLeftOut: true });
       absence.untilMs = clock.now();
       const hasChanged = absence.fromMs <= Math.max(this.#turnoverMs, broadcastMs() + UNDETECTED_MS);
       const shortReturn = hasChanged ? 'return after a change' : 'return';
@@ -149,7 +168,16 @@ export class Absences {
     }
     this.#absences.delete(name);
     this.#turnoverMs = clock.now();
-    if (startedMs > 0 && clock.wallMs() - Math.max(startedMs, this.#startedMs) > REPAIRED_MS) this.#gap('partition');
+    const isLate = startedMs > 0 && clock.wallMs() - Math.max(startedMs, this.#startedMs) > REPAIRED_MS;
+    if (absence || isLate) this.#noteReturn({ name, wasLeftOut: isLate });
+    if (isLate) this.#gap('partition');
+  }
+
+  /** A member asks only if it knows of its absence, and only about our own broadcasts. So it gets a check too. */
+  #noteReturn(one: Return): void {
+    if (this.#returns.push(one) > 1) return;
+    // The call fails only when the node has stopped.
+    this.#port.clock.soon(() => callLayer(this.#port, 'topics', 'returned', this.#returns.splice(0)).catch(() => {}));
   }
 
   /** Reports a gap unless this member, or else every member, rules it out. */
@@ -176,6 +204,8 @@ export class Absences {
   }
 
   #gap(reason: 'failure' | 'partition'): void {
-    if (this.isWatched) this.#port.gap(reason);
+    if (!this.isWatched) return;
+    this.#informedMs = this.#port.clock.now();
+    this.#port.gap(reason);
   }
 }

@@ -70,9 +70,7 @@ export class RuntimeCore {
       keyring,
       turn: (step) => driver.turn(step),
       renewLeases: (request) => driver.renewLeases(request),
-      watchGaps: () => {
-        this.#absences.isWatched = true;
-      },
+      watchGaps: () => this.#absences.watch(),
       stats: () => this.#stats(),
       leaving: () => parts.rejoiner.stop(),
     });
@@ -92,7 +90,7 @@ export class RuntimeCore {
   onEvent(event: GossipEvent): void {
     const { changes, driver, pool, warnings } = this.#parts;
     if (event.type === 'logged') this.#onLogged(changes as ChangeLog, event.count);
-    else if (!pool?.takes(event) && !this.#absences.answers(event)) {
+    else if (!pool?.takes(event) && !this.#absences.takes(event)) {
       this.#follow(event);
       if (event.type === 'done') this.commands.onDone(event);
       else if (event.type === 'conflict' && event.member.name !== driver.engine.config.name) {

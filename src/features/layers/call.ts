@@ -4,6 +4,7 @@ import type { CoordinatesCommands } from './coordinates/coordinates.ts';
 import type { LeavesCommands } from './leaves/index.ts';
 import type { MessagesCommands } from './messages/messages.ts';
 import type { ReportsCommands } from './reports/reports.ts';
+import type { TopicsCommands } from './topics/index.ts';
 import type { ZonesCommands } from './zones/index.ts';
 
 interface LayerCommands {
@@ -13,7 +14,7 @@ interface LayerCommands {
   leaves: LeavesCommands;
   messages: MessagesCommands;
   reports: ReportsCommands;
-  topics: BroadcastCommands;
+  topics: TopicsCommands;
   zones: ZonesCommands;
 }
 

@@ -64,6 +64,23 @@ it('a first broadcast during a short cut causes a gap on the other side', async 
   expect(heard.map(({ gaps }) => gaps.includes('partition'))).toEqual([false, true, true]);
 });
 
+it.for([1, 2, 3, 4])(
+  'the larger side learns of a broadcast that a cut-off zone has kept from it (%i)',
+  async (seed) => {
+    const { sim, clusters } = await scene(8, { seed }, (i) => ({ zone: i < 7 ? 'here' : 'there' }));
+    const heard = clusters.slice(0, 7).map((cluster) => listen(sim, cluster, 't'));
+    await sim.runAsync(6000);
+    const heal = sim.partition(['n2', 'n7']);
+    await sim.runAsync(5000);
+    await clusters[7].broadcast(stamped(sim, 0), { topic: 't', ack: false });
+    const gapsBefore = heard.map(({ gaps }) => gaps.length);
+    await sim.runAsync(100);
+    heal();
+    await sim.runAsync(15_000);
+    expect(heard.filter(({ ids, gaps }, i) => ids.length === 0 && gaps.length === gapsBefore[i])).toEqual([]);
+  },
+);
+
 it('a loss reaches only the subscriptions of its topic, and is counted without `onGap`', async () => {
   const { sim, clusters } = await scene(2);
   const other = listen(sim, clusters[1], 'other');

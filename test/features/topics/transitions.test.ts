@@ -45,7 +45,7 @@ function playRareLinks() {
 async function playRepeatedDeath() {
   const [clock, gaps] = [new TestClock(), []];
   const absences = new Absences({ clock, maySend: () => true, gap: (reason) => gaps.push(reason) });
-  absences.isWatched = true;
+  absences.watch();
   const dead = { type: 'dead', member: { name: 'b', startedMs: 1, status: STATUS.dead } };
   absences.onEvent(dead);
   absences.onEvent(dead);

@@ -12,7 +12,7 @@ export interface TreeDelivery {
   /** Called when this member may have missed a message of `origin`. */
   missed?(origin: string): void;
   /** Called when a member has not confirmed a message, and gets no further attempt. */
-  gaveUp?(nowMs: number, member: MemberRef): void;
+  gaveUp?(nowMs: number, member: MemberRef, id: string, receivedMs: number): void;
 }
 
 /** Broadcasts without a topic also reach the other layers, and members that only gossip. */

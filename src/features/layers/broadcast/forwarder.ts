@@ -109,7 +109,7 @@ export class Forwarder {
   /** When the origin sent the message. Members expire it relative to this time, so it cannot circulate forever. */
   readonly startMs: number;
   /** When we got the message. Each hop shortens its deadline, so `startMs` is too early for timing the receivers. */
-  readonly #receivedMs: number;
+  readonly receivedMs: number;
   readonly #parts: ForwarderParts;
   readonly #position: number;
   #message: TreeMessage;
@@ -143,7 +143,7 @@ export class Forwarder {
 
   constructor(nowMs: number, parts: ForwarderParts, position: number, message: TreeMessage) {
     this.#parts = parts;
-    this.#receivedMs = nowMs;
+    this.receivedMs = nowMs;
     this.#position = position;
     this.#message = message;
     this.startMs = nowMs - Math.max(0, REPORT_MS - message.timeMs);
@@ -318,7 +318,7 @@ export class Forwarder {
       return;
     const isFar = ({ member }: Asked): boolean => this.#mayBeSlow(nowMs, member);
     if (this.isLong && this.#tasks.some(({ isDone, asked }) => !isDone && asked.some(isFar))) return;
-    this.#expectBy(this.#receivedMs + stragglerAgeMs(nowMs - this.#receivedMs));
+    this.#expectBy(this.receivedMs + stragglerAgeMs(nowMs - this.receivedMs));
   }
 
   /** Another zone is slower by nature, and the window has to adapt to its link. */
@@ -552,7 +552,7 @@ export class Forwarder {
   }
 
   #giveUp(nowMs: number, member: MemberRef): void {
-    if (!this.request) this.#parts.delivery.gaveUp?.(nowMs, member);
+    if (!this.request) this.#parts.delivery.gaveUp?.(nowMs, member, this.id, this.receivedMs);
   }
 
   /** True when this message needs a stream, and the member has completed none within the timeout. */

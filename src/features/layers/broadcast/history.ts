@@ -60,6 +60,13 @@ export class BroadcastHistory {
     return ranges.some(({ first, last }) => (countOf(id) - first) >>> 0 <= last - first);
   }
 
+  /** True when the message has arrived or lies in a hole. The loss of any other message goes unnoticed. */
+  covers(id: string): boolean {
+    const ranges = this.#senders.get(bootIdOf(id))?.ranges ?? [];
+    const [oldest, newest] = [ranges[0], ranges.at(-1)];
+    return !!oldest && !!newest && (countOf(id) - oldest.first) >>> 0 <= newest.last - oldest.first;
+  }
+
   tick(nowMs: number): void {
     if (nowMs < this.dueMs) return;
     let nextMs = Number.POSITIVE_INFINITY;

@@ -12,6 +12,7 @@ import { DIGEST_BYTES_MAX, encodeDigest, missingFrom, Transfers } from './digest
 import { Forwarder, type ForwarderParts } from './forwarder.ts';
 import { GapRepair } from './gaps.ts';
 import { Receivers } from './health.ts';
+import { bootIdOf, countOf } from './id.ts';
 import { ALONE } from './interval.ts';
 import {
   encodeShort,
@@ -174,6 +175,28 @@ export class Broadcast implements Layer {
   /** Calls `done` when all messages of this member are acknowledged or given up. */
   whenSent(done: () => void): void {
     this.#outgoing.whenSent(done);
+  }
+
+  /** See BroadcastHistory.covers(). */
+  covers(id: string): boolean {
+    return this.#receiver.covers(id);
+  }
+
+  /**
+   * When we got the first and the last message that we keep of each sender, by id. A member that has both notices the
+   * loss of any message between them.
+   */
+  outermost(): Map<string, number> {
+    const senders = new Map<number, [first: Forwarder, last: Forwarder]>();
+    for (const forwarder of this.#forwarders.values()) {
+      if (forwarder.request) continue;
+      const { id } = forwarder;
+      const ends = senders.get(bootIdOf(id));
+      if (!ends) senders.set(bootIdOf(id), [forwarder, forwarder]);
+      else if (((countOf(id) - countOf(ends[1].id)) | 0) > 0) ends[1] = forwarder;
+      else if (((countOf(id) - countOf(ends[0].id)) | 0) < 0) ends[0] = forwarder;
+    }
+    return new Map([...senders.values()].flat().map(({ id, receivedMs }) => [id, receivedMs]));
   }
 
   /** Sends all that the windows allow in one turn, because there will be no other. */

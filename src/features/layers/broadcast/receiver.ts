@@ -71,6 +71,11 @@ export class BroadcastReceiver {
     this.#history?.tick(nowMs);
   }
 
+  /** See BroadcastHistory.covers(). */
+  covers(id: string): boolean {
+    return this.#history?.covers(id) === true;
+  }
+
   /** Handles a newly received message locally. `forwarder` has already passed it on to other members. */
   receive(nowMs: number, forwarder: Forwarder, message: TreeMessage): void {
     const { request } = forwarder;

@@ -64,7 +64,7 @@ export class StragglerQueue {
   /** Calls `done` when the member has the part, or will not get it. Overflow drops whole messages. */
   add(part: TreeMessage, { isFirst, isAwaited }: PartRole, done: () => void): void {
     if (isFirst) this.#isDropping = this.#bytes > (isAwaited ? AWAITED_BYTES_MAX : STRAGGLER_BYTES_MAX);
-    if (this.#isDropping) this.#drop(done);
+    if (this.#isDropping) this.#drop(part, done);
     else {
       this.#waiting.push({ part, done });
       this.#bytes += part.data.length;
@@ -83,7 +83,7 @@ export class StragglerQueue {
       this.#waiting.shift();
       this.#bytes -= next.part.data.length;
       if (hasCapacity) this.#send(nowMs, next.part, next.done);
-      else this.#drop(next.done);
+      else this.#drop(next.part, next.done);
     }
     assert(this.#bytes === 0, 'an empty queue holds no bytes');
   }
@@ -101,8 +101,9 @@ export class StragglerQueue {
     });
   }
 
-  #drop(done: () => void): void {
-    this.#parts.delivery.gaveUp?.(this.#nowMs(), this.#member);
+  #drop({ id }: TreeMessage, done: () => void): void {
+    const nowMs = this.#nowMs();
+    this.#parts.delivery.gaveUp?.(nowMs, this.#member, id, nowMs);
     done();
   }
 }

@@ -2,10 +2,11 @@ import type { BuiltInKind, BuiltInLayer, BuiltInPort } from '../../../core/proto
 import type { MemberRef } from '../../../core/protocol/layer.ts';
 import { countEntries } from '../../../core/wire/batch.ts';
 import type { TreeDelivery } from '../broadcast/delivery.ts';
-import { BACKLOG_READ_MS, Broadcast, broadcast } from '../broadcast/index.ts';
+import { BACKLOG_READ_MS, Broadcast, type BroadcastCommands, broadcast } from '../broadcast/index.ts';
 import { OrderedReceiver } from '../broadcast/order.ts';
-import type { AnyCommand } from '../command.ts';
+import type { AnyCommand, Command } from '../command.ts';
 import { isFrame } from './frame.ts';
+import { HistoryChecks } from './history-checks.ts';
 import { LossNotices } from './loss-notices.ts';
 
 /**
@@ -15,6 +16,18 @@ import { LossNotices } from './loss-notices.ts';
 const DIGEST_BYTES = 100;
 
 const BROADCAST = { type: 'topic', via: 'broadcast' } as const;
+const NO_MESSAGES = new Map<string, number>();
+
+/** A member that joins after we have listed it as dead, or long after its start. */
+export interface Return {
+  readonly name: string;
+  /** False for a process that has just started. Our recent messages were not meant for it. */
+  readonly wasLeftOut: boolean;
+}
+
+export interface TopicsCommands extends BroadcastCommands {
+  returned: { args: readonly Return[]; answer: undefined };
+}
 
 /**
  * The layer that carries broadcasts with a topic, and requests with a topic to all members (docs/internals/wire.md
@@ -31,9 +44,10 @@ export const topics: BuiltInKind<Topics> = {
 export class Topics implements BuiltInLayer, TreeDelivery {
   readonly hasTopics = true;
   readonly #port: BuiltInPort;
-  /** Both are created on first use, because most members never see a topic. */
+  /** These are created on first use, because most members never see a topic. */
   #tree: Broadcast | undefined;
   #notices: LossNotices | undefined;
+  #checks: HistoryChecks | undefined;
 
   constructor(port: BuiltInPort) {
     this.#port = port;
@@ -51,7 +65,8 @@ export class Topics implements BuiltInLayer, TreeDelivery {
   }
 
   get dueMs(): number {
-    return Math.min(this.#tree?.dueMs ?? Number.POSITIVE_INFINITY, this.#notices?.dueMs ?? Number.POSITIVE_INFINITY);
+    const never = Number.POSITIVE_INFINITY;
+    return Math.min(this.#tree?.dueMs ?? never, this.#notices?.dueMs ?? never, this.#checks?.dueMs ?? never);
   }
 
   /** True when the member with this name supports topics. */
@@ -61,7 +76,7 @@ export class Topics implements BuiltInLayer, TreeDelivery {
   }
 
   receive(nowMs: number, from: MemberRef, body: Uint8Array): void {
-    if (this.#lossNotices.receive(from, body)) return;
+    if (this.#lossNotices.receive(nowMs, from, body)) return;
     const isFirst = this.#tree === undefined;
     this.tree.receive(nowMs, from, body);
     if (isFirst && nowMs - this.#port.host.resumedMs < BACKLOG_READ_MS) this.resumed();
@@ -78,10 +93,15 @@ export class Topics implements BuiltInLayer, TreeDelivery {
   tick(nowMs: number): void {
     this.#tree?.tick(nowMs);
     this.#notices?.tick(nowMs);
+    this.#checks?.tick(nowMs);
   }
 
   command(nowMs: number, ...call: AnyCommand): void {
-    this.tree.command(nowMs, ...call);
+    const [name, args, answer] = call as Command<TopicsCommands>;
+    if (name === 'returned') {
+      this.#onReturned(nowMs, args);
+      answer(undefined);
+    } else this.tree.command(nowMs, ...call);
   }
 
   /** A pause loses only broadcasts, so it is no gap in a cluster without them. */
@@ -101,12 +121,23 @@ export class Topics implements BuiltInLayer, TreeDelivery {
     this.#port.report({ type: 'gap', reason: 'loss' }, origin);
   }
 
-  gaveUp(nowMs: number, member: MemberRef): void {
-    this.#lossNotices.add(nowMs, member);
+  gaveUp(nowMs: number, member: MemberRef, id: string, receivedMs: number): void {
+    this.#lossNotices.add(nowMs, member, id, receivedMs);
+  }
+
+  #onReturned(nowMs: number, returns: readonly Return[]): void {
+    if (!this.#tree) return;
+    const recent = this.#tree.outermost();
+    for (const { name, wasLeftOut } of returns)
+      this.#lossNotices.returned(nowMs, name, wasLeftOut ? recent : NO_MESSAGES);
   }
 
   get #lossNotices(): LossNotices {
-    this.#notices ??= new LossNotices(this.#port);
+    this.#checks ??= new HistoryChecks({
+      covers: (id) => this.#tree?.covers(id) === true,
+      report: this.#port.report,
+    });
+    this.#notices ??= new LossNotices(this.#port, this.#checks);
     return this.#notices;
   }
 }

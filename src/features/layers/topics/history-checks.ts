@@ -1,0 +1,105 @@
+import { ByteReader } from '../../../core/util/byte-reader.ts';
+import { bootIdOf, countOf, ID_BYTES, idOf } from '../broadcast/id.ts';
+import { KIND, REPORT_MS } from '../broadcast/message.ts';
+import { ByteWriter } from '../byte-writer.ts';
+
+/**
+ * A check lists messages that its receiver may lack. It begins like the tree's ack of a message that does not exist,
+ * which releases before 0.8.0 ignore:
+ *
+ *   1 u8 | serial u8 | 8 zero bytes | for each message: boot id u32 | counter u32 | age in ms u16
+ */
+const HEADER_BYTES = 2 + ID_BYTES;
+const ENTRY_BYTES = ID_BYTES + 2;
+/** The oldest message of a check, ms. */
+export const CHECKED_MS_MAX = 25_000;
+/** The most messages of a check, which has to fit into a packet. */
+export const CHECKED_MAX = 112;
+const PENDING_MAX = 4096;
+
+export const isCheck = (body: Uint8Array): boolean => body.length > HEADER_BYTES && body[0] === KIND.ack;
+
+/** The messages that one member may lack. */
+export class Check {
+  readonly #messages = new Map<string, number>();
+  /** When we got the latest message for which there was no room. */
+  #unlistedMs = Number.NEGATIVE_INFINITY;
+
+  /** `receivedMs` is when we got the message. It was sent no later. */
+  add(id: string, receivedMs: number): void {
+    if (this.#messages.size < CHECKED_MAX - 1 || this.#messages.has(id)) this.#messages.set(id, receivedMs);
+    else this.#unlistedMs = Math.max(this.#unlistedMs, receivedMs);
+  }
+
+  /** Returns undefined when no message is recent enough. An id that no member has stands for the unlisted ones. */
+  encode(nowMs: number, serial: number): Uint8Array | undefined {
+    const unlisted = [idOf(0, this.#unlistedMs), this.#unlistedMs] as const;
+    const recent = [...this.#messages, unlisted].filter(([, atMs]) => nowMs - atMs <= CHECKED_MS_MAX);
+    if (recent.length === 0) return undefined;
+    const out = new ByteWriter(HEADER_BYTES + recent.length * ENTRY_BYTES).u8(KIND.ack).u8(serial).u32(0).u32(0);
+    for (const [id, atMs] of recent) {
+      const ageMs = Math.floor(nowMs - atMs);
+      out.u32(bootIdOf(id)).u32(countOf(id)).u16(ageMs);
+    }
+    return out.finish();
+  }
+}
+
+/** The gap that a check has found. A program needs it only if it has had none in the last `ageMs`. */
+export interface Miss {
+  readonly type: 'gap';
+  readonly reason: 'partition';
+  readonly ageMs: number;
+}
+
+export const isMiss = (event: { readonly type: string }): event is Miss => event.type === 'gap' && 'ageMs' in event;
+
+export interface HistoryChecksPort {
+  /** See BroadcastHistory.covers(). */
+  covers(id: string): boolean;
+  report(miss: Miss): void;
+}
+
+/** Finds out whether this member has missed one of the messages in the checks that it gets. */
+export class HistoryChecks {
+  readonly #port: HistoryChecksPort;
+  /** The messages that we lack, in the order in which they are due. Until then, a repair may still bring them. */
+  readonly #pending = new Map<string, { atMs: number; readonly dueMs: number }>();
+  dueMs = Number.POSITIVE_INFINITY;
+
+  constructor(port: HistoryChecksPort) {
+    this.#port = port;
+  }
+
+  /** Returns false when the check is malformed. */
+  receive(nowMs: number, body: Uint8Array): boolean {
+    const input = new ByteReader(body.subarray(HEADER_BYTES));
+    if (input.left % ENTRY_BYTES !== 0 || input.left > CHECKED_MAX * ENTRY_BYTES) return false;
+    while (input.left > 0) {
+      const [id, atMs] = [idOf(input.u32(), input.u32()), nowMs - input.u16()];
+      const known = this.#pending.get(id);
+      if (known) known.atMs = Math.min(known.atMs, atMs);
+      else if (!this.#port.covers(id)) {
+        this.#pending.set(id, { atMs, dueMs: nowMs + REPORT_MS });
+        this.dueMs = Math.min(this.dueMs, nowMs + REPORT_MS);
+      }
+    }
+    if (this.#pending.size > PENDING_MAX) this.#settle(nowMs, Number.POSITIVE_INFINITY);
+    return true;
+  }
+
+  tick(nowMs: number): void {
+    if (nowMs >= this.dueMs) this.#settle(nowMs, nowMs);
+  }
+
+  #settle(nowMs: number, untilMs: number): void {
+    let ageMs = Number.POSITIVE_INFINITY;
+    for (const [id, { atMs, dueMs }] of this.#pending) {
+      if (dueMs > untilMs) break;
+      this.#pending.delete(id);
+      if (!this.#port.covers(id)) ageMs = Math.min(ageMs, nowMs - atMs);
+    }
+    this.dueMs = this.#pending.values().next().value?.dueMs ?? Number.POSITIVE_INFINITY;
+    if (Number.isFinite(ageMs)) this.#port.report({ type: 'gap', reason: 'partition', ageMs });
+  }
+}
