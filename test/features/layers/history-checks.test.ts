@@ -3,7 +3,7 @@ import { Absences } from '../../../src/cluster/runtime/absences.ts';
 import { BroadcastHistory } from '../../../src/features/layers/broadcast/history.ts';
 import { idOf } from '../../../src/features/layers/broadcast/id.ts';
 import { KIND, PACKET_BYTES_MAX, parse, REPORT_MS } from '../../../src/features/layers/broadcast/message.ts';
-import { CHECKED_MAX, Check, HistoryChecks } from '../../../src/features/layers/topics/history-checks.ts';
+import { CHECKED_MAX, Check, HistoryChecks, LISTED_MAX } from '../../../src/features/layers/topics/history-checks.ts';
 import { LossNotices } from '../../../src/features/layers/topics/loss-notices.ts';
 import { TestClock } from '../../agent/view/stubs.ts';
 
@@ -36,11 +36,18 @@ it.for([
   expect(ages).toEqual(expected);
 });
 
-it('a message for which a check has no room counts as missed', () => {
-  const { checks, ages } = receiver(...Array(200).keys());
-  checks.receive(0, encodeCheck(0, 0, messages(200)));
+it.for([
+  [LISTED_MAX, []],
+  [LISTED_MAX + 5, [REPORT_MS]],
+])('of %i messages that have all arrived, only those beyond the limit count as missed', ([count, expected]) => {
+  const [{ checks, ages }, check] = [receiver(...Array(count).keys()), new Check()];
+  for (const [id, atMs] of messages(count)) check.add(id, atMs);
+  for (let body = check.encode(0, 0); body; body = check.encode(0, 0)) {
+    checks.receive(0, body);
+    check.advance();
+  }
   checks.tick(REPORT_MS);
-  expect(ages).toEqual([REPORT_MS]);
+  expect(ages).toEqual(expected);
 });
 
 it('a message that a repair brings after the check is no miss', () => {
@@ -68,20 +75,21 @@ it('a full check fits into a packet, and is an ack to a reader that knows no che
 
 /** The lengths of what a member gets that is listed as dead until `returnMs`, after a message to it was given up. */
 function sentAfter(returnMs, recent) {
-  const [member, lengths] = [{ name: 'b' }, []];
+  const [member, lengths, acks] = [{ name: 'b' }, [], []];
   let nowMs = 0;
   const notices = new LossNotices({
     find: () => (nowMs >= returnMs ? member : undefined),
     random: () => 0,
     send: (_, body) => {
       lengths.push(body.length);
-      notices.receive(nowMs, member, Uint8Array.of(6, body[1]));
+      acks.push(Uint8Array.of(6, body[1]));
     },
   });
   notices.add(0, member, idOf(9, 0), 0);
   for (; nowMs < 60_000; nowMs += 100) {
     if (nowMs === returnMs) notices.returned(nowMs, 'b', recent);
     notices.tick(nowMs);
+    for (const ack of acks.splice(0)) notices.receive(nowMs, member, ack);
   }
   expect(notices.dueMs).toBe(Number.POSITIVE_INFINITY);
   return lengths;
@@ -91,6 +99,7 @@ it.for([
   ['before its notice is due gets that notice', 1000, 2, [2]],
   ['later gets a check of the lost message', 3000, 0, [20]],
   ['later gets a check of the recent messages too', 3000, 2, [40]],
+  ['later gets a long check in several packets', 3000, CHECKED_MAX + 1, [10 + 10 * CHECKED_MAX, 30]],
   ['long afterwards gets nothing', 30_000, 0, []],
 ])('a member that returns %s', ([, returnMs, count, expected]) => {
   expect(sentAfter(returnMs, messages(count))).toEqual(expected);

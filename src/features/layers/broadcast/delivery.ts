@@ -11,8 +11,8 @@ export interface TreeDelivery {
   sendPlain?(to: MemberRef, id: string, origin: string, data: Uint8Array): void;
   /** Called when this member may have missed a message of `origin`. */
   missed?(origin: string): void;
-  /** Called when a member has not confirmed a message, and gets no further attempt. */
-  gaveUp?(nowMs: number, member: MemberRef, id: string, receivedMs: number): void;
+  /** Called when a member has not confirmed a message that was sent by `atMs`, and gets no further attempt. */
+  gaveUp?(nowMs: number, member: MemberRef, id: string, atMs: number): void;
 }
 
 /** Broadcasts without a topic also reach the other layers, and members that only gossip. */

@@ -13,35 +13,49 @@ const HEADER_BYTES = 2 + ID_BYTES;
 const ENTRY_BYTES = ID_BYTES + 2;
 /** The oldest message of a check, ms. */
 export const CHECKED_MS_MAX = 25_000;
-/** The most messages of a check, which has to fit into a packet. */
+/** The most messages in one packet. */
 export const CHECKED_MAX = 112;
+/** Enough for two messages of each member. In a larger cluster, each return is a gap (cluster/runtime/absences.ts). */
+export const LISTED_MAX = 1024;
 const PENDING_MAX = 4096;
 
 export const isCheck = (body: Uint8Array): boolean => body.length > HEADER_BYTES && body[0] === KIND.ack;
 
-/** The messages that one member may lack. */
+/** The messages that one member may lack. They are sent a packet at a time. */
 export class Check {
+  /** For each id, a time at which that message had been sent. */
   readonly #messages = new Map<string, number>();
-  /** When we got the latest message for which there was no room. */
+  /** The same for the latest message for which there was no room. */
   #unlistedMs = Number.NEGATIVE_INFINITY;
+  #sent: string[] = [];
 
-  /** `receivedMs` is when we got the message. It was sent no later. */
-  add(id: string, receivedMs: number): void {
-    if (this.#messages.size < CHECKED_MAX - 1 || this.#messages.has(id)) this.#messages.set(id, receivedMs);
-    else this.#unlistedMs = Math.max(this.#unlistedMs, receivedMs);
+  add(id: string, atMs: number): void {
+    if (this.#messages.size < LISTED_MAX || this.#messages.has(id)) this.#messages.set(id, atMs);
+    else if (atMs > this.#unlistedMs) {
+      // An id that no member has stands for the unlisted messages.
+      this.#messages.delete(idOf(0, this.#unlistedMs));
+      this.#messages.set(idOf(0, atMs), atMs);
+      this.#unlistedMs = atMs;
+    }
   }
 
-  /** Returns undefined when no message is recent enough. An id that no member has stands for the unlisted ones. */
+  /** Returns the next packet, or undefined when no recent message is left. */
   encode(nowMs: number, serial: number): Uint8Array | undefined {
-    const unlisted = [idOf(0, this.#unlistedMs), this.#unlistedMs] as const;
-    const recent = [...this.#messages, unlisted].filter(([, atMs]) => nowMs - atMs <= CHECKED_MS_MAX);
-    if (recent.length === 0) return undefined;
-    const out = new ByteWriter(HEADER_BYTES + recent.length * ENTRY_BYTES).u8(KIND.ack).u8(serial).u32(0).u32(0);
-    for (const [id, atMs] of recent) {
+    for (const [id, atMs] of this.#messages) if (nowMs - atMs > CHECKED_MS_MAX) this.#messages.delete(id);
+    const entries = [...this.#messages].slice(0, CHECKED_MAX);
+    this.#sent = entries.map(([id]) => id);
+    if (entries.length === 0) return undefined;
+    const out = new ByteWriter(HEADER_BYTES + entries.length * ENTRY_BYTES).u8(KIND.ack).u8(serial).u32(0).u32(0);
+    for (const [id, atMs] of entries) {
       const ageMs = Math.floor(nowMs - atMs);
       out.u32(bootIdOf(id)).u32(countOf(id)).u16(ageMs);
     }
     return out.finish();
+  }
+
+  /** Call this when the last packet has arrived. */
+  advance(): void {
+    for (const id of this.#sent.splice(0)) this.#messages.delete(id);
   }
 }
 

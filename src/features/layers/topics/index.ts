@@ -121,8 +121,8 @@ export class Topics implements BuiltInLayer, TreeDelivery {
     this.#port.report({ type: 'gap', reason: 'loss' }, origin);
   }
 
-  gaveUp(nowMs: number, member: MemberRef, id: string, receivedMs: number): void {
-    this.#lossNotices.add(nowMs, member, id, receivedMs);
+  gaveUp(nowMs: number, member: MemberRef, id: string, atMs: number): void {
+    this.#lossNotices.add(nowMs, member, id, atMs);
   }
 
   #onReturned(nowMs: number, returns: readonly Return[]): void {

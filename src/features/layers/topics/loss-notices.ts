@@ -42,10 +42,10 @@ export class LossNotices {
     this.#checks = checks;
   }
 
-  add(nowMs: number, { name }: MemberRef, id: string, receivedMs: number): void {
+  add(nowMs: number, { name }: MemberRef, id: string, atMs: number): void {
     const owed = this.#renew(name, nowMs + FIRST_MS);
     owed.due = 'notice';
-    owed.check.add(id, receivedMs);
+    owed.check.add(id, atMs);
   }
 
   /** A member that we listed as dead is back. Our trees may have left it out of the `recent` messages. */
@@ -69,7 +69,7 @@ export class LossNotices {
     if (kind === NOTICE) {
       this.#port.report({ type: 'gap', reason: 'loss' });
       this.#acknowledge(from, body);
-    } else if (kind === ACK && this.#owed.get(from.name)?.serial === serial) this.#owed.delete(from.name);
+    } else if (kind === ACK) this.#onAck(nowMs, from.name, serial);
     return kind === NOTICE || kind === ACK;
   }
 
@@ -80,6 +80,14 @@ export class LossNotices {
       if (this.#proceed(nowMs, name, owed)) this.dueMs = Math.min(this.dueMs, owed.dueMs);
       else this.#owed.delete(name);
     }
+  }
+
+  #onAck(nowMs: number, name: string, serial: number | undefined): void {
+    const owed = this.#owed.get(name);
+    if (!owed || owed.serial !== serial) return;
+    if (owed.due === 'notice') this.#owed.delete(name);
+    else owed.check.advance();
+    if (owed.due === 'check') this.#renew(name, nowMs);
   }
 
   /** Returns false when the member is to get nothing more. */
