@@ -50,6 +50,17 @@ it.for([
   expect(ages).toEqual(expected);
 });
 
+it('a check that is acknowledged late still lists all its messages', () => {
+  const [{ checks, ages }, check] = [receiver(...Array(CHECKED_MAX).keys()), new Check()];
+  for (const [id, atMs] of messages(CHECKED_MAX + 1)) check.add(id, atMs);
+  checks.receive(0, check.encode(0, 0));
+  check.encode(30_000, 0);
+  check.advance();
+  checks.receive(30_000, check.encode(30_000, 1));
+  checks.tick(30_000 + REPORT_MS);
+  expect(ages).toEqual([30_000 + REPORT_MS]);
+});
+
 it('a message that a repair brings after the check is no miss', () => {
   const { history, checks, ages } = receiver();
   checks.receive(0, encodeCheck(0, 0, messages(1)));

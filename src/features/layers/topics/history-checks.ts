@@ -11,7 +11,7 @@ import { ByteWriter } from '../byte-writer.ts';
  */
 const HEADER_BYTES = 2 + ID_BYTES;
 const ENTRY_BYTES = ID_BYTES + 2;
-/** The oldest message of a check, ms. */
+/** The oldest message with which a check begins, ms. */
 export const CHECKED_MS_MAX = 25_000;
 /** The most messages in one packet. */
 export const CHECKED_MAX = 112;
@@ -39,15 +39,19 @@ export class Check {
     }
   }
 
-  /** Returns the next packet, or undefined when no recent message is left. */
-  encode(nowMs: number, serial: number): Uint8Array | undefined {
+  /** Call this before the first packet. Later it would change what a late ack confirms. */
+  dropOld(nowMs: number): void {
     for (const [id, atMs] of this.#messages) if (nowMs - atMs > CHECKED_MS_MAX) this.#messages.delete(id);
+  }
+
+  /** Returns the next packet, or undefined when no message is left. */
+  encode(nowMs: number, serial: number): Uint8Array | undefined {
     const entries = [...this.#messages].slice(0, CHECKED_MAX);
     this.#sent = entries.map(([id]) => id);
     if (entries.length === 0) return undefined;
     const out = new ByteWriter(HEADER_BYTES + entries.length * ENTRY_BYTES).u8(KIND.ack).u8(serial).u32(0).u32(0);
     for (const [id, atMs] of entries) {
-      const ageMs = Math.floor(nowMs - atMs);
+      const ageMs = Math.min(0xffff, Math.floor(nowMs - atMs));
       out.u32(bootIdOf(id)).u32(countOf(id)).u16(ageMs);
     }
     return out.finish();

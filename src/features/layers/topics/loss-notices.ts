@@ -54,6 +54,7 @@ export class LossNotices {
     if (!known && recent.size === 0) return;
     const owed = known?.due === 'notice' ? known : this.#renew(name, nowMs);
     if (owed.due !== 'notice') owed.due = 'check';
+    owed.check.dropOld(nowMs);
     for (const [id, receivedMs] of recent) owed.check.add(id, receivedMs);
   }
 
