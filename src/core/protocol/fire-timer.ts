@@ -19,7 +19,6 @@ export function fireTimer(parts: EngineParts, nowMs: number, timer: Timer): void
       else parts.roundRobin.tick(nowMs, lateMs);
       parts.ring.wake(nowMs);
       parts.probing.polls.noteSize(nowMs);
-      parts.context.massStart.noteSize();
       parts.ring.refreshHeartbeat(nowMs);
       parts.fast?.beginPeriod();
       break;

@@ -1,6 +1,7 @@
 // @module-tag long
 import { describe, expect, it, vi } from 'vitest';
 import { Fleet } from '../../../scripts/sim/mass-start.ts';
+import { Heartbeats } from '../../../src/core/protocol/detector/heartbeats.ts';
 import { ringPosition } from '../../../src/core/util/ring.ts';
 import { STATUS } from '../../../src/core/wire/constants.ts';
 import { Simulation } from '../../../src/lab/sim/simulation.ts';
@@ -16,8 +17,11 @@ const NEIGHBOURS = Array.from({ length: MEMBERS }, (_, i) => `n${i}`).sort(
 const BUSY = NEIGHBOURS.slice(10, 20);
 
 async function started(seed, isInline) {
-  const fleet = new Fleet({ seed, members: MEMBERS, zones: 0, cores: 1, isInline }).form('acquainted');
+  const fleet = new Fleet({ seed, members: MEMBERS, zones: 0, cores: 1, isInline });
   const { sim } = fleet;
+  // With random delays, one more packet would change the schedule of all later ones, and two runs could not be compared.
+  sim.network.options.latency = { kind: 'fixed', ms: 0.25 };
+  fleet.form('acquainted');
   for (let i = 0; i < JOINERS; i++) fleet.join(MEMBERS + i);
   await sim.untilAsync(() => sim.isConverged(), 10_000);
   await sim.runAsync(2000);
@@ -33,10 +37,15 @@ const untilDead = ({ sim }, names) =>
     60_000,
   );
 
-/** The members read nothing, but send heartbeats, as inline members do while their program reads the member lists. */
+/** The members only send heartbeats, as inline members do while their program reads the member lists. */
 function occupy({ sim }, names) {
   sim.rule(({ to, kind }) => (kind === 'packet' && names.includes(to) ? 'drop' : undefined));
-  for (const name of names) vi.spyOn(sim.node(name).driver, 'accept').mockImplementation(() => {});
+  for (const name of names) {
+    const { driver, engine } = sim.node(name);
+    vi.spyOn(driver, 'accept').mockImplementation(() => {});
+    vi.spyOn(engine, 'handleTimeout').mockImplementation(() => {});
+    vi.spyOn(engine, 'pollTimeout').mockReturnValue(undefined);
+  }
 }
 
 /** Returns what `measure` finds among inline members, and among members with a thread of their own. */
@@ -46,21 +55,28 @@ const withAndWithout = async (seed, measure) => [
 ];
 
 describe.for(sweep([1], [1, 2, 3, 4]))('inline members after a mass start (seed %i)', SWEEP, (seed) => {
-  it('members that only send heartbeats for three seconds stay alive, also if one of these is late', async () => {
+  it('members that only send heartbeats for three seconds stay alive, also if one heartbeat is lost', async () => {
     const [deaths, without] = await withAndWithout(seed, async (fleet) => {
       occupy(fleet, BUSY);
       const resume = fleet.sim.rule(({ from }) => (from === BUSY[0] ? 'drop' : undefined));
-      await fleet.sim.runAsync(300);
+      await fleet.sim.runAsync(250);
       resume();
-      await fleet.sim.runAsync(2700);
-      // What these members conclude does not count, because inline members run no timers meanwhile.
-      return fleet.falseDeaths.filter((death) => !BUSY.includes(death.split(':')[0])).length;
+      await fleet.sim.runAsync(2750);
+      return fleet.falseDeaths.length;
     });
     expect(deaths).toBe(0);
     expect(without).toBeGreaterThan(0);
   });
 
   it.for([1, 2, 10, 150])('%i neighbours that fall silent are detected as fast as otherwise', async (count) => {
+    // A mass failure varies by seconds with any additional heartbeat. Members that always vouch send none, and are the
+    // worse case.
+    if (count > 10) {
+      const { send } = Heartbeats.prototype;
+      vi.spyOn(Heartbeats.prototype, 'send').mockImplementation(function (nowMs, to) {
+        send.call(this, nowMs, to, true);
+      });
+    }
     const [tookMs, withoutMs] = await withAndWithout(seed, async (fleet) => {
       const names = NEIGHBOURS.slice(0, count);
       for (const name of names) fleet.crash(name, false);
@@ -102,7 +118,7 @@ describe.for(sweep([1], [1, 2, 3, 4]))('inline members after a mass start (seed 
       await sim.runAsync(2000);
       expect(sim.node(watcher).engine.member(missed)).toBeUndefined();
       const isDead = () => sim.node(NEIGHBOURS[100]).engine.member(watched).status === STATUS.dead;
-      return { sim, watched, isDead };
+      return { sim, missed, watched, isDead };
     }
 
     it('does not accuse the next member while that one is busy', async () => {
@@ -112,8 +128,21 @@ describe.for(sweep([1], [1, 2, 3, 4]))('inline members after a mass start (seed 
       expect(isDead()).toBe(false);
     });
 
-    it('leaves it to that successor to detect within a second that the next member is paused', async () => {
-      const { sim, watched, isDead } = await outdated();
+    it('does not accuse the next member while that one and the successor are busy', async () => {
+      const { sim, missed, watched, isDead } = await outdated();
+      occupy({ sim }, [missed, watched]);
+      await sim.runAsync(3000);
+      expect(isDead()).toBe(false);
+    });
+
+    it.for([
+      ['is healthy', undefined],
+      ['stops receiving at that moment', 0],
+      ['has stopped receiving', 600],
+    ])('detects within a second that the next member is paused, if the successor %s', async ([, deafMs]) => {
+      const { sim, missed, watched, isDead } = await outdated();
+      if (deafMs !== undefined) sim.rule(({ to }) => (to === missed ? 'drop' : undefined));
+      await sim.runAsync(deafMs ?? 0);
       sim.pause(watched, 60_000);
       expect(await sim.untilAsync(isDead, 30_000)).toBeLessThan(1000);
     });

@@ -29,7 +29,7 @@ export class Heartbeats {
   offload: HeartbeatOffload | undefined;
   /** The keys with which the cached heartbeat datagrams were encrypted. `isOutdated` compares them with the keyring. */
   #keys: readonly Uint8Array[] | undefined;
-  #own: (Neighbour & { readonly ext: number }) | undefined;
+  #own: (Neighbour & { readonly ext: number; readonly isWatching: boolean }) | undefined;
   /** A hash of the digests in our heartbeat, to detect when they change. */
   #ownDigest = 0;
   /** True once listen() has told the HeartbeatOffload to consume the current successor's heartbeats. */
@@ -62,23 +62,28 @@ export class Heartbeats {
     return this.#keys !== config.keyring?.keys || (this.#own !== undefined && this.#own.ext !== self.ext);
   }
 
-  /** Hands our current heartbeat to the HeartbeatOffload, which sends it to our ring predecessor at each interval. */
-  send(nowMs: number, { slot, generation }: Neighbour): void {
+  /**
+   * Hands our current heartbeat to the HeartbeatOffload, which sends it to our ring predecessor at each interval. A
+   * change of `isWatching` (see Digests) is also sent at once.
+   */
+  send(nowMs: number, { slot, generation }: Neighbour, isWatching: boolean): void {
     const { checksums, config, members, self } = this.#context;
     let digest = members.stateDigest;
     for (const [id, checksum] of checksums) digest ^= id + checksum;
     const own = this.#own;
     const isDue = own?.slot !== slot || own.generation !== generation || own.ext !== self.ext;
-    if (!isDue && digest === this.#ownDigest) return;
-    this.#own = { slot, generation, ext: self.ext };
+    const isUrgent = !isDue && own.isWatching !== isWatching;
+    if (!isDue && !isUrgent && digest === this.#ownDigest) return;
+    this.#own = { slot, generation, ext: self.ext, isWatching };
     this.#ownDigest = digest;
     this.count();
     // Resending the same encrypted datagram is not a nonce reuse, because the plaintext is the same.
-    const datagram = this.#outbox.encoded(encodeHeartbeat(this.#context, slot));
+    const datagram = this.#outbox.encoded(encodeHeartbeat(this.#context, slot, isWatching));
     this.#sentBytes = datagram.length;
     // When only the digest has changed, keep the existing send schedule (by passing undefined). The digests of all
     // members change at the same moment, so restarting the schedule would synchronize their heartbeats.
     this.offload?.send(datagram, members.address(slot), isDue ? nowMs : undefined, config.ringIntervalMs);
+    if (isUrgent) this.#outbox.sendEncoded([datagram], slot);
   }
 
   /** Stops sending heartbeats. Call this when we have no predecessor. */
@@ -174,11 +179,11 @@ export class Heartbeats {
 const ping = new Uint8Array(PING_BYTES_MAX);
 
 /** Encodes our current heartbeat, addressed to the member in `slot`. */
-export function encodeHeartbeat({ checksums, members, self }: Context, slot: number): Uint8Array {
+export function encodeHeartbeat({ checksums, members, self }: Context, slot: number, isWatching = false): Uint8Array {
   const digests = encodeDigests(
     members.isRepaired(slot) && members.isRepaired(members.selfSlot)
-      ? { members: members.stateDigest, checksums }
-      : { members: members.nameDigest, checksums: undefined },
+      ? { members: members.stateDigest, checksums, isWatching }
+      : { members: members.nameDigest, checksums: undefined, isWatching },
   );
   return ping.slice(0, self.encodePing(ping, 0, HEARTBEAT, members.nameBytes(slot), digests));
 }

@@ -41,7 +41,12 @@ export interface Accusation {
  * suspicion.
  */
 interface Procedures {
-  ringProbe: { readonly slot: number; readonly stage: StageOf<typeof RING_PROBE>; readonly isSkipped: boolean };
+  ringProbe: {
+    readonly slot: number;
+    readonly stage: StageOf<typeof RING_PROBE>;
+    readonly isSkipped: boolean;
+    isCurrent(): boolean;
+  };
   crashProbe: { readonly slot: number; end(event: EventOf<typeof CRASH_PROBE>): void };
   suspicion: RunningSuspicion;
   check: Accusation;

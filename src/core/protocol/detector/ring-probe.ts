@@ -92,10 +92,13 @@ export class RingProbe extends Ping<ProbeParts> {
     super.endAt(ms);
   }
 
-  /** After a mass start, the probe of a successor ends as soon as no heartbeat is missing any more. */
   override isCurrent(status?: number): boolean {
-    if (!super.isCurrent(status)) return false;
-    return this.#isSecondProbe || !this.port.context.massStart.trustsHeartbeats || !this.#ring.isSatisfied(this);
+    return super.isCurrent(status) && !this.#isSatisfied;
+  }
+
+  /** After a mass start, the probe of a successor ends as soon as no heartbeat is missing any more. */
+  get #isSatisfied(): boolean {
+    return !this.#isSecondProbe && this.port.context.massStart.trustsHeartbeats && this.#ring.isSatisfied(this);
   }
 
   override onAck(nowMs: number, ext: number): void {
@@ -114,6 +117,8 @@ export class RingProbe extends Ping<ProbeParts> {
   override onStep(nowMs: number, lateMs: number): void {
     const { config } = this.port.context;
     this.port.pace.resume(nowMs);
+    // Make room for the next probe.
+    if (this.#isSatisfied) this.endAt(nowMs);
     if (!this.isCurrent()) return;
     if (this.#isDirect && this.#waitsForPause(nowMs, lateMs)) return;
     if (this.stage === 'direct' && lateMs > config.ringTimeoutMs) {

@@ -52,8 +52,12 @@ export class Ring {
   /** The sender and the time of the last heartbeat. They are kept when the successor changes. */
   #heartbeatSlot = -1;
   #heartbeatMs = 0;
-  /** The last heartbeat of a member that we do not know yet, and how far ahead of us that member is. */
+  /** The last heartbeat of a member that we do not know yet, if it said `isWatching`, and how far ahead that member is. */
   #unknown: { readonly heardMs: number; readonly distance: number } | undefined;
+  /** What the successor's last heartbeat said (see Digests). */
+  #isSuccessorWatching = false;
+  /** True from the start of a probe of the successor until a successor shows a sign of life. */
+  #missesSuccessor = false;
   /** The number of consecutive acks from the successor that arrived only through indirect probers. */
   #forwarded = 0;
   #skipped = 0;
@@ -82,6 +86,12 @@ export class Ring {
     return this.#successor.slot;
   }
 
+  /** True when our heartbeat vouches for the members ahead of us: after a mass start, while we miss none of them. */
+  get #isWatching(): boolean {
+    if (this.#missesSuccessor || !this.#context.massStart.trustsHeartbeats) return false;
+    return !this.#parts.investigations.all('ringProbe').some((probe) => probe.isSkipped && probe.isCurrent());
+  }
+
   start(nowMs: number): void {
     const { config, prng, self } = this.#context;
     if (!self.isFast) return;
@@ -104,8 +114,9 @@ export class Ring {
     this.#tickToken = 0;
     if (this.#sleeps(nowMs)) return;
     if (this.#isStale) this.findNeighbours();
+    this.#context.massStart.noteSize();
     if (this.#predecessor.slot < 0) this.heartbeats.idle();
-    else this.heartbeats.send(nowMs, this.#predecessor);
+    else this.heartbeats.send(nowMs, this.#predecessor, this.#isWatching);
   }
 
   /** Passes our current heartbeat to the HeartbeatOffload, in case its content has changed. */
@@ -150,7 +161,7 @@ export class Ring {
   }
 
   /** A heartbeat came from the member in this slot; -1 = unknown. */
-  onHeartbeat(nowMs: number, from: number): void {
+  onHeartbeat(nowMs: number, from: number, isWatching: boolean): void {
     const { awareness, members, stats } = this.#context;
     stats.ringBeatsReceived++;
     this.#heartbeatSlot = from;
@@ -160,14 +171,24 @@ export class Ring {
     if (this.#awaitsList(nowMs, this.#successor)) this.watchAt(nowMs);
     this.heartbeats.onHeartbeat(nowMs, this.#successor);
     this.#heardMs = nowMs;
+    this.#isSuccessorWatching = isWatching;
+    this.#noteSuccessor(true);
     this.#forwarded = 0;
     this.lastProber = undefined;
     awareness.apply(-1);
   }
 
-  /** A heartbeat came from a member whose join has not reached us. That member watches the one after it. */
-  onUnknownSender(nowMs: number, name: Uint8Array): void {
-    this.#unknown = { heardMs: nowMs, distance: ringDistance(this.#position, ringPosition(name)) };
+  /** A heartbeat came from a member whose join has not reached us. `isWatching`: it vouches for the one after it. */
+  onUnknownSender(nowMs: number, name: Uint8Array, isWatching: boolean): void {
+    const distance = ringDistance(this.#position, ringPosition(name));
+    if (distance >= this.#successor.distance) return;
+    if (isWatching) {
+      this.#unknown = { heardMs: nowMs, distance };
+      this.#noteSuccessor(true);
+    } else if (distance === this.#unknown?.distance) {
+      this.#unknown = undefined;
+      this.#scheduleNext(nowMs);
+    }
   }
 
   /**
@@ -190,13 +211,17 @@ export class Ring {
     return slot === this.#successor.slot && nowMs <= heardMs + ringIntervalMs + graceMs;
   }
 
-  /** True when a heartbeat has arrived since the probe began: from the probed member, or from a nearer successor. */
+  /**
+   * True when a heartbeat has arrived since the probe began: from the probed member, or from a nearer successor that
+   * vouches for the member after it. One that does not may be unable to receive, and so to accuse.
+   */
   isSatisfied({ slot, startMs }: RingProbe): boolean {
     if (slot === this.#heartbeatSlot && this.#heartbeatMs > startMs) return true;
     const distance = ringDistance(this.#position, this.#context.members.ringPosition(slot));
     if (this.#unknown && this.#unknown.distance < distance && this.#unknown.heardMs > startMs) return true;
     const { heartbeats } = this;
-    return this.#successor.distance <= distance && heartbeats.hasHeard(this.#successor) && heartbeats.heardMs > startMs;
+    const counts = slot === this.#successor.slot || (this.#successor.distance < distance && this.#isSuccessorWatching);
+    return counts && heartbeats.hasHeard(this.#successor) && heartbeats.heardMs > startMs;
   }
 
   onAck(nowMs: number, probe: RingProbe, isForwarded: boolean): void {
@@ -205,6 +230,7 @@ export class Ring {
     if (probe.slot === this.#successor.slot) this.#heardMs = nowMs;
     this.watchAgain(nowMs, probe.slot);
     if (probe.slot !== this.#successor.slot) return;
+    this.#noteSuccessor(true);
     this.#forwarded = isForwarded ? this.#forwarded + 1 : 0;
     if (this.#forwarded === FORWARDED_MAX) emit({ type: 'unreached', name: members.name(probe.slot), by: 'packet' });
     if (this.#awaitsList(nowMs, probe)) this.watchAt(nowMs + AWAITS_LIST_MS);
@@ -329,7 +355,17 @@ export class Ring {
 
   #probeSuccessor(): void {
     if (this.#isStale) this.findNeighbours();
-    if (this.#successor.slot >= 0) this.probe(this.#successor.slot);
+    if (this.#successor.slot < 0) return;
+    this.probe(this.#successor.slot);
+    this.#noteSuccessor(false);
+  }
+
+  /** After a mass start, our heartbeat tells the predecessor at once whether we still hear a successor. */
+  #noteSuccessor(isHeard: boolean): void {
+    if (this.#missesSuccessor !== isHeard) return;
+    this.#missesSuccessor = !isHeard;
+    const { massStart, timers } = this.#context;
+    if (massStart.trustsHeartbeats) this.refreshHeartbeat(timers.nowMs);
   }
 
   #scheduleNext(nowMs: number): void {

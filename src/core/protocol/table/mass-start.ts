@@ -105,7 +105,7 @@ export class MassStart implements MassStartView {
     return 3 * Math.floor(4 * this.#parts.host.lagMs);
   }
 
-  /** Counts joins. Call this in each protocol period. */
+  /** Counts joins. Call this at least once in each protocol period. */
   noteSize(): void {
     const { members, timers } = this.#parts;
     this.#joins.note(timers.nowMs, Math.max(0, members.count - this.#memberCount));
