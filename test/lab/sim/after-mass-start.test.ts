@@ -148,6 +148,17 @@ describe.for(sweep([1], [1, 2, 3, 4]))('inline members after a mass start (seed 
     });
   });
 
+  it('under packet loss, heartbeats outside the schedule do not lengthen the grace period', async () => {
+    const sends = vi.spyOn(Heartbeats.prototype, 'send');
+    const [lenient, without] = await withAndWithout(seed, async ({ sim }) => {
+      sim.network.options.loss = 0.2;
+      sends.mockClear();
+      await sim.runAsync(4000);
+      return [...new Set(sends.mock.contexts)].filter(({ graceMs }) => graceMs > 60).length;
+    });
+    expect(lenient).toBeLessThanOrEqual(without + 10);
+  });
+
   it('a member whose peers all freeze notices that as fast as otherwise', async () => {
     const untilFirstDeath = (isInline) => {
       const sim = new Simulation({ seed, tuning: { isInline } });

@@ -45,6 +45,8 @@ export class Heartbeats {
   /** When the last heartbeat came, and from which member. */
   #heardMs = 0;
   #heardFrom: Neighbour | undefined;
+  /** When the last heartbeat outside the schedule came. The gaps before and after it say nothing about lateness. */
+  #urgentMs = -1;
   /** An estimate of how late the successor's heartbeats usually are. A higher estimate lengthens our timeout. */
   readonly #lateness = new RoundTrips();
 
@@ -63,17 +65,17 @@ export class Heartbeats {
   }
 
   /**
-   * Hands our current heartbeat to the HeartbeatOffload, which sends it to our ring predecessor at each interval. A
-   * change of `isWatching` (see Digests) is also sent at once.
+   * Hands our current heartbeat to the HeartbeatOffload, which sends it to our ring predecessor at each interval.
+   * While heartbeats are trusted, a change of `isWatching` (see Digests) is also sent at once.
    */
   send(nowMs: number, { slot, generation }: Neighbour, isWatching: boolean): void {
-    const { checksums, config, members, self } = this.#context;
+    const { checksums, config, massStart, members, self } = this.#context;
     let digest = members.stateDigest;
     for (const [id, checksum] of checksums) digest ^= id + checksum;
     const own = this.#own;
     const isDue = own?.slot !== slot || own.generation !== generation || own.ext !== self.ext;
-    const isUrgent = !isDue && own.isWatching !== isWatching;
-    if (!isDue && !isUrgent && digest === this.#ownDigest) return;
+    const hasChanged = !isDue && own.isWatching !== isWatching;
+    if (!isDue && !hasChanged && digest === this.#ownDigest) return;
     this.#own = { slot, generation, ext: self.ext, isWatching };
     this.#ownDigest = digest;
     this.count();
@@ -83,7 +85,7 @@ export class Heartbeats {
     // When only the digest has changed, keep the existing send schedule (by passing undefined). The digests of all
     // members change at the same moment, so restarting the schedule would synchronize their heartbeats.
     this.offload?.send(datagram, members.address(slot), isDue ? nowMs : undefined, config.ringIntervalMs);
-    if (isUrgent) this.#outbox.sendEncoded([datagram], slot);
+    if (hasChanged && massStart.trustsHeartbeats) this.#outbox.sendEncoded([datagram], slot);
   }
 
   /** Stops sending heartbeats. Call this when we have no predecessor. */
@@ -92,11 +94,14 @@ export class Heartbeats {
     this.offload?.rest();
   }
 
-  /** A heartbeat came from our successor. */
-  onHeartbeat(nowMs: number, from: Neighbour): void {
+  /** A heartbeat came from our successor. `isUrgent`: it may have been sent outside the schedule (see send()). */
+  onHeartbeat(nowMs: number, from: Neighbour, isUrgent: boolean): void {
     const { config } = this.#context;
-    const lateMs = nowMs - this.heardMs - config.ringIntervalMs;
-    if (this.hasHeard(from) && !followsLoss(config, lateMs)) this.#lateness.add(Math.max(0, lateMs));
+    const { heardMs } = this;
+    const lateMs = nowMs - heardMs - config.ringIntervalMs;
+    const isInterval = this.hasHeard(from) && !isUrgent && heardMs !== this.#urgentMs;
+    if (isInterval && !followsLoss(config, lateMs)) this.#lateness.add(Math.max(0, lateMs));
+    if (isUrgent) this.#urgentMs = nowMs;
     this.#heardFrom = from;
     this.#heardMs = nowMs;
   }

@@ -34,6 +34,7 @@ interface Ring {
   hasHeartbeats(nowMs: number, probe: RingProbe): boolean;
   isSatisfied(probe: RingProbe): boolean;
   onAck(nowMs: number, probe: RingProbe, isForwarded: boolean): void;
+  onTimeout(probe: RingProbe): void;
   onStreamAck(nowMs: number, probe: RingProbe): void;
   onIndirectAck(prober: number | undefined): void;
   awaitLateAck(probe: RingProbe): void;
@@ -127,7 +128,10 @@ export class RingProbe extends Ping<ProbeParts> {
       this.stepAt(nowMs + Math.min(lateMs, config.probeTimeoutMs));
       return;
     }
-    if (this.#isDirect) this.#take('timeout');
+    if (this.#isDirect) {
+      this.#take('timeout');
+      this.#ring.onTimeout(this);
+    }
     const isConfirming = this.stage === 'confirming';
     if (!isConfirming && isLateOnRing(config, lateMs)) this.endAt(this.endMs + lateProbersMs(config, lateMs));
     if (!this.#poll?.isAccusedPaused) this.send();

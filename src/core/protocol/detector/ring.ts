@@ -56,7 +56,7 @@ export class Ring {
   #unknown: { readonly heardMs: number; readonly distance: number } | undefined;
   /** What the successor's last heartbeat said (see Digests). */
   #isSuccessorWatching = false;
-  /** True from the start of a probe of the successor until a successor shows a sign of life. */
+  /** True from an unanswered ping to the successor until a successor shows a sign of life. */
   #missesSuccessor = false;
   /** The number of consecutive acks from the successor that arrived only through indirect probers. */
   #forwarded = 0;
@@ -169,7 +169,7 @@ export class Ring {
     const { slot, generation } = this.#successor;
     if (slot < 0 || from !== slot || members.generation(slot) !== generation) return;
     if (this.#awaitsList(nowMs, this.#successor)) this.watchAt(nowMs);
-    this.heartbeats.onHeartbeat(nowMs, this.#successor);
+    this.heartbeats.onHeartbeat(nowMs, this.#successor, isWatching !== this.#isSuccessorWatching);
     this.#heardMs = nowMs;
     this.#isSuccessorWatching = isWatching;
     this.#noteSuccessor(true);
@@ -234,6 +234,11 @@ export class Ring {
     this.#forwarded = isForwarded ? this.#forwarded + 1 : 0;
     if (this.#forwarded === FORWARDED_MAX) emit({ type: 'unreached', name: members.name(probe.slot), by: 'packet' });
     if (this.#awaitsList(nowMs, probe)) this.watchAt(nowMs + AWAITS_LIST_MS);
+  }
+
+  /** The direct ping of this probe has got no answer. */
+  onTimeout(probe: RingProbe): void {
+    if (probe.slot === this.#successor.slot) this.#noteSuccessor(false);
   }
 
   onStreamAck(nowMs: number, probe: RingProbe): void {
@@ -355,9 +360,7 @@ export class Ring {
 
   #probeSuccessor(): void {
     if (this.#isStale) this.findNeighbours();
-    if (this.#successor.slot < 0) return;
-    this.probe(this.#successor.slot);
-    this.#noteSuccessor(false);
+    if (this.#successor.slot >= 0) this.probe(this.#successor.slot);
   }
 
   /** After a mass start, our heartbeat tells the predecessor at once whether we still hear a successor. */
