@@ -1,5 +1,6 @@
 import { PICK } from '../../kernels/contract.ts';
 import type { StageOf } from '../../util/state-machine.ts';
+import { STATUS } from '../../wire/constants.ts';
 import { LONG_AGO_MS } from '../base/timers.ts';
 import { UpdateBatch } from '../packets/update-batch.ts';
 import { pickedSlots } from '../table/table-fields.ts';
@@ -102,8 +103,8 @@ export class MajorityPoll {
   readonly #plan: PollPlan;
   #host: HostProbe | undefined;
   #probers: readonly number[] = [];
-  /** Each sample consists of the first `size` probers, and wins the poll with `lacking` further votes. */
-  readonly #samples: { readonly size: number; lacking: number }[] = [];
+  /** Each sample wins the poll with `lacking` further votes of its probers. */
+  readonly #samples: { readonly probers: readonly number[]; lacking: number }[] = [];
   /** The pings that we have asked the probers to send, in the order of the probers. */
   readonly #asked: Ping[] = [];
   readonly #silent = new Map<number, Ping>();
@@ -233,12 +234,24 @@ export class MajorityPoll {
       this.#asked.push(ping);
       this.#silent.set(prober, ping);
     }
-    const size = this.#asked.length;
-    this.#samples.push({ size, lacking: this.#votesNeeded(size) - (size - this.#silent.size) });
+    this.#addSample();
   }
 
-  #votesNeeded(asked: number): number {
-    return votesNeeded(asked, Math.max(asked, this.#plan.voters), this.#plan.majority);
+  /**
+   * Probers are picked among the members that are listed as alive, so the sample says nothing about the others. In a
+   * split, each further death or suspicion raises our side's share of those members.
+   */
+  #addSample(): void {
+    const { members } = this.#port.context;
+    const isAlive = (slot: number): boolean => members.isUsed(slot) && members.status(slot) === STATUS.alive;
+    const probers = this.#probers.slice(0, this.#asked.length).filter(isAlive);
+    const voters = Math.min(this.#plan.voters, members.aliveCount - (isAlive(this.#plan.accused) ? 2 : 1));
+    const votes = probers.filter((prober) => !this.#silent.has(prober)).length;
+    this.#samples.push({ probers, lacking: this.#votesNeeded(probers.length, voters) - votes });
+  }
+
+  #votesNeeded(asked: number, voters = this.#plan.voters): number {
+    return votesNeeded(asked, Math.max(asked, voters), this.#plan.majority);
   }
 
   #count(): void {
@@ -253,7 +266,7 @@ export class MajorityPoll {
     if (isAck && !this.#plan.hasCrashed) this.ackedBy = prober;
     else if (this.#silent.delete(prober)) {
       this.#host?.onVote(timers.nowMs - askedMs);
-      for (const sample of this.#samples) if (this.#probers.indexOf(prober) < sample.size) sample.lacking--;
+      for (const sample of this.#samples) if (sample.probers.includes(prober)) sample.lacking--;
     }
     this.#count();
     this.answeredMs = timers.nowMs;
