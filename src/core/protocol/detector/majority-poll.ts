@@ -1,6 +1,5 @@
 import { PICK } from '../../kernels/contract.ts';
 import type { StageOf } from '../../util/state-machine.ts';
-import { STATUS } from '../../wire/constants.ts';
 import { LONG_AGO_MS } from '../base/timers.ts';
 import { UpdateBatch } from '../packets/update-batch.ts';
 import { pickedSlots } from '../table/table-fields.ts';
@@ -135,13 +134,14 @@ export class MajorityPoll {
 
   /**
    * False when so many probers are silent that not even the largest sample is likely to win, as in a split. The margin
-   * is one standard deviation of the share that has answered.
+   * is one standard deviation of the share that has answered, and less before the largest sample, which costs most.
    */
   get #isPromising(): boolean {
-    const asked = this.#asked.length;
-    const most = Math.min(POLLED_MAX, this.#plan.voters);
-    const share = Math.min(1, 1 - this.#silent.size / asked + 0.5 / Math.sqrt(asked));
-    return asked > this.#silent.size && share * most >= this.#votesNeeded(most);
+    const { probers, votes, voters } = this.#tally();
+    const most = Math.min(POLLED_MAX, voters);
+    const margin = (this.#asked.length > SAMPLES[0] ? 0.2 : 0.5) / Math.sqrt(probers.length);
+    const share = Math.min(1, votes / probers.length + margin);
+    return votes > 0 && share * most >= this.#votesNeeded(most, voters);
   }
 
   /** How much longer a poll that is won stays open, in case a prober still forwards an ack of the accused, ms. */
@@ -166,7 +166,7 @@ export class MajorityPoll {
   }
 
   /**
-   * Asks the probers that have not answered. Call it only when also sending a packet to the accused.
+   * Asks the probers that are alive and have not answered. Call it only when also sending a packet to the accused.
    *
    * Late answers are a sign of overload, so this method avoids adding load. Until the first answer arrives, it repeats
    * only a few requests. While late answers are still arriving, it sends nothing.
@@ -184,6 +184,7 @@ export class MajorityPoll {
     const first = mayRepeat ? 0 : this.#silent.size;
     this.#growSample();
     for (const [prober, ping] of [...this.#silent].slice(first, isUnanswered ? config.indirectChecks : POLLED_MAX)) {
+      if (!members.isAlive(prober)) continue;
       if (!members.hasAddress(prober) || (!scope.has(prober) && isInFlight(config, timers.nowMs - ping.startMs)))
         continue;
       if (this.#plan.hasCrashed) ping.sendAlone();
@@ -234,20 +235,20 @@ export class MajorityPoll {
       this.#asked.push(ping);
       this.#silent.set(prober, ping);
     }
-    this.#addSample();
+    const { probers, votes, voters } = this.#tally();
+    this.#samples.push({ probers, lacking: this.#votesNeeded(probers.length, voters) - votes });
   }
 
   /**
-   * Probers are picked among the members that are listed as alive, so the sample says nothing about the others. In a
+   * Probers are picked among the members that are listed as alive, so a sample says nothing about the others. In a
    * split, each further death or suspicion raises our side's share of those members.
    */
-  #addSample(): void {
+  #tally(): { probers: number[]; votes: number; voters: number } {
     const { members } = this.#port.context;
-    const isAlive = (slot: number): boolean => members.isUsed(slot) && members.status(slot) === STATUS.alive;
-    const probers = this.#probers.slice(0, this.#asked.length).filter(isAlive);
-    const voters = Math.min(this.#plan.voters, members.aliveCount - (isAlive(this.#plan.accused) ? 2 : 1));
+    const probers = this.#probers.slice(0, this.#asked.length).filter((prober) => members.isAlive(prober));
     const votes = probers.filter((prober) => !this.#silent.has(prober)).length;
-    this.#samples.push({ probers, lacking: this.#votesNeeded(probers.length, voters) - votes });
+    const others = members.aliveCount - (members.isAlive(this.#plan.accused) ? 2 : 1);
+    return { probers, votes, voters: Math.min(this.#plan.voters, others) };
   }
 
   #votesNeeded(asked: number, voters = this.#plan.voters): number {

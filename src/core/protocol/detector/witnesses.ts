@@ -1,5 +1,4 @@
 import { PICK } from '../../kernels/contract.ts';
-import { STATUS } from '../../wire/constants.ts';
 import { PacketSilence } from '../base/packet-silence.ts';
 import type { Waiting } from '../base/sequences.ts';
 import { LONG_AGO_MS } from '../base/timers.ts';
@@ -46,7 +45,7 @@ export class Witnesses {
     const { nowMs } = timers;
     const { sender } = this;
     this.#askedMs = nowMs;
-    const hasSender = sender >= 0 && members.isUsed(sender) && members.status(sender) === STATUS.alive;
+    const hasSender = sender >= 0 && members.isAlive(sender);
     const count = hasSender ? others : others + 1;
     const picked = count === 0 ? 0 : scope.sample(nowMs, count, PICK.alive | PICK.heardFirst, 0, sender);
     const slots = [...(hasSender ? [sender] : []), ...pickedSlots(kernels.table, picked)];

@@ -141,6 +141,9 @@ export class TableView {
   status(slot: number): Status {
     return this.#kernels.table.u8[this.#at(slot) + ROW.status] as Status;
   }
+  isAlive(slot: number): boolean {
+    return this.isUsed(slot) && this.status(slot) === STATUS.alive;
+  }
   /** Capability flags; 0 when the member has never sent any. */
   ext(slot: number): number {
     return this.#row(slot, ROW.ext);
