@@ -63,6 +63,7 @@ class HearsayAddon : public Napi::Addon<HearsayAddon> {
     all.Set("LAYERS_KEY", layout::kLayersKey);
     all.Set("START_KEY", layout::kStartKey);
     all.Set("DIGEST_KEY", layout::kDigestKey);
+    all.Set("WATCHING_KEY", layout::kWatchingKey);
 
 #define HEARSAY_SET_SCALAR(cpp, ts, value) all.Set(#ts, layout::cpp);
     HEARSAY_SCALARS(HEARSAY_SET_SCALAR)

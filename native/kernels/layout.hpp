@@ -204,6 +204,8 @@ inline constexpr char kLayersKey[] = "Hl";
 inline constexpr char kStartKey[] = "Hb";
 /// Map key of the digest in a heartbeat (DIGEST_KEY).
 inline constexpr char kDigestKey[] = "Hd";
+/// Map key by which the sender of a heartbeat vouches for its successor (WATCHING_KEY).
+inline constexpr char kWatchingKey[] = "Hw";
 
 #define HEARSAY_DEFINE_SCALAR(cpp, ts, value) inline constexpr uint32_t cpp = value;
 HEARSAY_SCALARS(HEARSAY_DEFINE_SCALAR)

@@ -92,6 +92,7 @@ class RecordDecoder {
     layers,
     start,
     digest,
+    watching,
   };
 
   /// The fields of one kind of message. `fields` lists them in declaration order, which is also their order when the
@@ -114,8 +115,8 @@ class RecordDecoder {
   static const Order& order_of(uint32_t kind) {
     constexpr uint32_t kExt = bit(Field::ext);
     constexpr uint32_t kMember = kExt | bit(Field::layers) | bit(Field::start);
-    static constexpr Order kPing = make_order(kExt | bit(Field::digest), Field::seq_no, Field::node, Field::source_addr,
-                                              Field::source_port, Field::source_node);
+    static constexpr Order kPing = make_order(kExt | bit(Field::digest) | bit(Field::watching), Field::seq_no,
+                                              Field::node, Field::source_addr, Field::source_port, Field::source_node);
     static constexpr Order kIndirectPing =
         make_order(kExt, Field::seq_no, Field::target, Field::port, Field::node, Field::nack, Field::source_addr,
                    Field::source_port, Field::source_node);
@@ -164,6 +165,7 @@ class RecordDecoder {
     switch (length) {
       case 2:
         if (key[1] == 'd') return when(key, layout::kDigestKey, Field::digest);
+        if (key[1] == 'w') return when(key, layout::kWatchingKey, Field::watching);
         if (key[1] == 'b') return when(key, layout::kStartKey, Field::start);
         return key[1] == 's' ? when(key, layout::kExtKey, Field::ext) : when(key, layout::kLayersKey, Field::layers);
       case 3:
@@ -264,7 +266,8 @@ class RecordDecoder {
         target[record::status] = static_cast<uint8_t>(value);
         return true;
       }
-      case Field::nack: {
+      case Field::nack:
+      case Field::watching: {
         bool value = false;
         if (!reader.read_bool(value)) return false;
         target[record::nack] = value ? 1 : 0;

@@ -69,6 +69,7 @@ const KEYS = [
   'Hb',
   'Hl',
   'Hs',
+  'Hw',
   'Algo',
   'Buf',
 ];

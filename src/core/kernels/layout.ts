@@ -148,7 +148,7 @@ export const RECORD = {
   sourceIpOffset: 52, // SourceAddr (ping, indirect ping)
   layers: 52, // u32: the layers that the member runs (alive, node state), 0 = none or unknown
   sourceIpLength: 56, // u8
-  nack: 57, // u8: Nack of an indirect ping
+  nack: 57, // u8: Nack of an indirect ping, or WATCHING_KEY of a heartbeat
   sourcePort: 58, // u16
   ext: 60, // u32: hearsay's capability flags (EXT), 0 = absent
   stride: 64,

@@ -310,13 +310,13 @@ export class Inbox {
   #onHeartbeat(nowMs: number, slot: number, record: RecordView, packet: number): void {
     const { codec } = this.#context.kernels;
     const { repair, ring } = this.#parts;
-    const digests = decodeDigests(record.data);
-    const isWatching = digests?.isWatching === true;
+    const { isWatching } = record;
     ring.onHeartbeat(nowMs, slot, isWatching);
     if (slot < 0) {
       ring.onUnknownSender(nowMs, record.from, isWatching);
       return;
     }
+    const digests = decodeDigests(record.data);
     if (digests) repair.onDigests(nowMs, slot, digests);
     const datagram = this.#pings[packet];
     if (datagram === undefined || recordCountOf(codec, packet) !== 1 || skippedParts(codec) !== 0) return;

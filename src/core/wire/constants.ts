@@ -116,6 +116,8 @@ export const MAPS_BIT = 0x0200;
 export const LINKS_LAYER = 8;
 /** Map key in a heartbeat: the sender's digests (wire/digests.ts). */
 export const DIGEST_KEY = 'Hd';
+/** Map key in a heartbeat: the sender vouches for its ring successor (protocol §24.13). */
+export const WATCHING_KEY = 'Hw';
 /** What the accuser has observed. In a dead message these bits take the place of the capability flags. */
 export const EVIDENCE = {
   /**

@@ -3,8 +3,6 @@
  *
  *   unless both members have REPAIR_BIT   digest of names u32
  *   when both have it                     count u8 | digest of states u32 | (id u32, checksum u32) x count
- *
- * A last entry with WATCHING_ID stands for `isWatching`. Members that do not know it take it for a map that they lack.
  */
 export interface Digests {
   readonly members: number;
@@ -13,11 +11,7 @@ export interface Digests {
    * Without it, the heartbeat has the short form, in which `members` is a digest of names instead of member states.
    */
   readonly checksums: ReadonlyMap<number, number> | undefined;
-  /** The sender vouches for its ring successor (protocol §24.13). Only the long form says so, and only if it has room. */
-  readonly isWatching: boolean;
 }
-
-const WATCHING_ID = 0;
 
 /** Byte offset of the digest of member states in the long form of Digests, where it follows the count byte. */
 export const STATE_DIGEST_AT = 1;
@@ -30,11 +24,11 @@ const bytes = new Uint8Array(5 + 8 * CHECKSUMS_MAX);
 const view = new DataView(bytes.buffer);
 
 /** Encodes the digests. The result is valid until the next call. */
-export function encodeDigests({ members, checksums, isWatching }: Digests): Uint8Array {
+export function encodeDigests({ members, checksums }: Digests): Uint8Array {
   view.setUint32(checksums ? STATE_DIGEST_AT : 0, members);
   if (!checksums) return bytes.subarray(0, 4);
   let end = 5;
-  for (const [id, checksum] of isWatching ? [...checksums, [WATCHING_ID, 0] as const] : checksums) {
+  for (const [id, checksum] of checksums) {
     if (end === bytes.length) break;
     view.setUint32(end, id);
     view.setUint32(end + 4, checksum);
@@ -51,10 +45,10 @@ export function decodeDigests(encoded: Uint8Array): Digests | undefined {
   const { length } = encoded;
   if (length > bytes.length || (length !== 4 && length !== 5 + 8 * (encoded[0] ?? 0))) return undefined;
   bytes.set(encoded);
-  if (length === 4) return { members: view.getUint32(0), checksums: undefined, isWatching: false };
+  if (length === 4) return { members: view.getUint32(0), checksums: undefined };
   const members = view.getUint32(STATE_DIGEST_AT);
-  if (length === 5) return { members, checksums: NONE, isWatching: false };
+  if (length === 5) return { members, checksums: NONE };
   const checksums = new Map<number, number>();
   for (let at = 5; at < length; at += 8) checksums.set(view.getUint32(at), view.getUint32(at + 4));
-  return { members, checksums, isWatching: checksums.delete(WATCHING_ID) };
+  return { members, checksums };
 }

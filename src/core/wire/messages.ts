@@ -1,5 +1,14 @@
 import { bytesOf } from '../util/bytes.ts';
-import { BATCH_KEY, DIGEST_KEY, EXT_KEY, LAYERS_KEY, MESSAGE, START_BYTES, START_KEY } from './constants.ts';
+import {
+  BATCH_KEY,
+  DIGEST_KEY,
+  EXT_KEY,
+  LAYERS_KEY,
+  MESSAGE,
+  START_BYTES,
+  START_KEY,
+  WATCHING_KEY,
+} from './constants.ts';
 import { MsgpackWriter } from './msgpack.ts';
 
 /**
@@ -114,6 +123,7 @@ const KEY = {
   start: key(START_KEY),
   meta: key('Meta'),
   lease: key('Hq'),
+  watching: key(WATCHING_KEY),
   nack: key('Nack'),
   name: key('Name'),
   node: key('Node'),
@@ -158,14 +168,36 @@ export function encodePing(
   node: Uint8Array,
   ext: number,
   from: PingSource,
-  digest?: Uint8Array,
 ): number {
   const w = writer.reset(out, at).byte(MESSAGE.ping);
-  w.mapHeader(2 + (digest ? 1 : 0) + (ext === 0 ? 0 : 1) + from.count);
-  if (digest) w.verbatim(KEY.digest).raw(digest);
+  w.mapHeader(2 + (ext === 0 ? 0 : 1) + from.count);
   extWord(w, ext);
   w.verbatim(KEY.node).raw(node).verbatim(KEY.seqNo).uint(seqNo).verbatim(from.bytes);
   return w.finish();
+}
+
+/** What a heartbeat says beyond a ping. */
+export interface HeartbeatContent {
+  /** See digests.ts. */
+  readonly digests: Uint8Array;
+  /** The sender vouches for its ring successor (protocol §24.13). */
+  readonly isWatching: boolean;
+}
+
+/** A heartbeat is a ping with the sequence number 0. Readers take an absent field for 0, so it is left out. */
+export function encodeHeartbeatPing(
+  out: Uint8Array,
+  node: Uint8Array,
+  ext: number,
+  from: PingSource,
+  { digests, isWatching }: HeartbeatContent,
+): number {
+  const w = writer.reset(out, 0).byte(MESSAGE.ping);
+  w.mapHeader(2 + (isWatching ? 1 : 0) + (ext === 0 ? 0 : 1) + from.count);
+  w.verbatim(KEY.digest).raw(digests);
+  extWord(w, ext);
+  if (isWatching) w.verbatim(KEY.watching).bool(true);
+  return w.verbatim(KEY.node).raw(node).verbatim(from.bytes).finish();
 }
 
 /** A ping that asks for the confirmation of a lease, up to the sequence number, which the addon's socket appends. */

@@ -27,6 +27,7 @@ const KEYS = [
     'Hs',
     'Hb',
     'Hl',
+    'Hw',
     'Algo',
     'Buf',
     'Zzz',
@@ -198,7 +199,7 @@ export class DatagramGenerator {
     if (['SeqNo', 'Incarnation', 'SourcePort', 'Port', 'State', 'Hs', 'Hl', 'Algo'].includes(key))
       this.#integer(writer);
     else if (key === 'Hb') this.#bytes(writer, this.#pick([6, 6, 6, 0, 5, 7]));
-    else if (key === 'Nack') writer.byte(this.#pick([0xc2, 0xc3, 0, 1, 0xc0, 2]));
+    else if (key === 'Nack' || key === 'Hw') writer.byte(this.#pick([0xc2, 0xc3, 0, 1, 0xc0, 2]));
     else if (['Addr', 'Target', 'SourceAddr'].includes(key)) this.#bytes(writer, this.#pick([0, 4, 4, 4, 16, 5, 300]));
     else this.#bytes(writer, this.below(30) === 0 ? 505 + this.below(16) : this.below(40));
   }

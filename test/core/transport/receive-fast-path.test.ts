@@ -25,6 +25,7 @@ import { encodeDigests } from '../../../src/core/wire/digests.ts';
 import { Keyring } from '../../../src/core/wire/keyring.ts';
 import {
   encodeAck,
+  encodeHeartbeatPing,
   encodeIndirectPing,
   encodeLeasePing,
   encodePing,
@@ -144,7 +145,10 @@ async function setUp(key, label, members, { hasZones = false, ...settings } = {}
   const ping = (seqNo, digests) => {
     const out = new Uint8Array(256);
     const source = pingSource({ sourceAddr: peer.ip, sourcePort: peer.port, sourceNode: bytesOf(PEER) });
-    return out.slice(0, encodePing(out, 0, seqNo, bytesOf('self'), FAST.ext, source, digests));
+    const end = digests
+      ? encodeHeartbeatPing(out, bytesOf('self'), FAST.ext, source, { digests, isWatching: false })
+      : encodePing(out, 0, seqNo, bytesOf('self'), FAST.ext, source);
+    return out.slice(0, end);
   };
   /** Sends datagrams together. Resolves with the number of turns of the event loop in which the socket read some. */
   const turnsFor = async (datagrams) => {

@@ -231,8 +231,8 @@ it("a missed update is fetched as soon as the successor's heartbeat shows it", (
 describe('bad input', () => {
   it('digests of any other form are ignored', () => {
     const checksums = new Map([[1, 0xffffffff]]);
-    const bytes = encodeDigests({ members: 7, checksums, isWatching: false }).slice();
-    expect(decodeDigests(bytes)).toEqual({ members: 7, checksums, isWatching: false });
+    const bytes = encodeDigests({ members: 7, checksums }).slice();
+    expect(decodeDigests(bytes)).toEqual({ members: 7, checksums });
     for (const length of [0, 3, 5, 12]) expect(decodeDigests(bytes.subarray(0, length))).toBeUndefined();
     expect(decodeDigests(new Uint8Array(5 + 8 * 255).fill(255))).toBeUndefined();
   });

@@ -9,6 +9,7 @@ import {
   REJECT,
   START_KEY,
   STATUS,
+  WATCHING_KEY,
 } from '../../wire/constants.ts';
 import { MsgpackReader, STRUCT } from '../../wire/msgpack.ts';
 import { STATUS_UNKNOWN } from '../contract.ts';
@@ -40,6 +41,7 @@ const FIELD = {
   layers: 20,
   start: 21,
   digest: 22,
+  watching: 23,
 } as const;
 
 /** The fields of each kind in declaration order, which is the order of the list form (§3.2). */
@@ -77,7 +79,7 @@ for (let kind = 0; kind < KINDS; kind++) {
   if (!order) continue;
   let mask = kind === MESSAGE.compress ? 0 : 1 << FIELD.ext;
   if (kind === MESSAGE.alive || kind === MESSAGE.pushPull) mask |= (1 << FIELD.layers) | (1 << FIELD.start);
-  if (kind === MESSAGE.ping) mask |= 1 << FIELD.digest;
+  if (kind === MESSAGE.ping) mask |= (1 << FIELD.digest) | (1 << FIELD.watching);
   for (const field of order) mask |= 1 << field;
   FIELDS_OF[kind] = mask;
 }
@@ -101,6 +103,7 @@ const KEY_EXT = bytesOf(EXT_KEY);
 const KEY_LAYERS = bytesOf(LAYERS_KEY);
 const KEY_START = bytesOf(START_KEY);
 const KEY_DIGEST = bytesOf(DIGEST_KEY);
+const KEY_WATCHING = bytesOf(WATCHING_KEY);
 const KEY_VSN = bytesOf('Vsn');
 const KEY_BUF = bytesOf('Buf');
 const KEY_SEQ_NO = bytesOf('SeqNo');
@@ -198,6 +201,7 @@ export class RecordDecoder {
     switch (length) {
       case 2:
         if (u8[at + 1] === KEY_DIGEST[1]) return this.keyIs(KEY_DIGEST, at, FIELD.digest);
+        if (u8[at + 1] === KEY_WATCHING[1]) return this.keyIs(KEY_WATCHING, at, FIELD.watching);
         if (u8[at + 1] === KEY_START[1]) return this.keyIs(KEY_START, at, FIELD.start);
         return u8[at + 1] === KEY_EXT[1]
           ? this.keyIs(KEY_EXT, at, FIELD.ext)
@@ -300,6 +304,7 @@ export class RecordDecoder {
         break;
       }
       case FIELD.nack:
+      case FIELD.watching:
         u8[record + RECORD.nack] = reader.readBool() ? 1 : 0;
         break;
       case FIELD.ext:

@@ -2,7 +2,15 @@ import type { Address } from '../../util/address.ts';
 import { bytesOf } from '../../util/bytes.ts';
 import { ringPosition } from '../../util/ring.ts';
 import { EXT, REPAIR_BIT, START_BIT, WATCH_BIT } from '../../wire/constants.ts';
-import { encodeAlive, encodeLeasePing, encodePing, type PingSource, pingSource } from '../../wire/messages.ts';
+import {
+  encodeAlive,
+  encodeHeartbeatPing,
+  encodeLeasePing,
+  encodePing,
+  type HeartbeatContent,
+  type PingSource,
+  pingSource,
+} from '../../wire/messages.ts';
 import { senderTag } from '../../wire/sender-tag.ts';
 import type { LayerSetup } from '../layer.ts';
 import { type EngineConfig, PROTOCOL_VERSION_MAX, PROTOCOL_VERSION_MIN } from './config.ts';
@@ -124,8 +132,13 @@ export class Self {
   }
 
   /** Encodes a ping of ours to the member with this name. */
-  encodePing(out: Uint8Array, at: number, seqNo: number, node: Uint8Array, digest?: Uint8Array): number {
-    return encodePing(out, at, seqNo, node, this.ext, this.#source, digest);
+  encodePing(out: Uint8Array, at: number, seqNo: number, node: Uint8Array): number {
+    return encodePing(out, at, seqNo, node, this.ext, this.#source);
+  }
+
+  /** @internal */
+  encodeHeartbeat(out: Uint8Array, node: Uint8Array, content: HeartbeatContent): number {
+    return encodeHeartbeatPing(out, node, this.ext, this.#source, content);
   }
 
   /** @internal */

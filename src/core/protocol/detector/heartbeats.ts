@@ -3,7 +3,6 @@ import type { Address } from '../../util/address.ts';
 import { RoundTrips } from '../../util/round-trips.ts';
 import { encodeDigests } from '../../wire/digests.ts';
 import { scaledProbeIntervalMs } from '../base/math.ts';
-import { HEARTBEAT } from '../base/sequences.ts';
 import type { Outbox } from '../packets/outbox.ts';
 import type { Context } from '../table/context.ts';
 import { PING_BYTES_MAX } from './ping.ts';
@@ -66,7 +65,7 @@ export class Heartbeats {
 
   /**
    * Hands our current heartbeat to the HeartbeatOffload, which sends it to our ring predecessor at each interval.
-   * While heartbeats are trusted, a change of `isWatching` (see Digests) is also sent at once.
+   * While heartbeats are trusted, the end of `isWatching` (see HeartbeatContent) is also sent at once.
    */
   send(nowMs: number, { slot, generation }: Neighbour, isWatching: boolean): void {
     const { checksums, config, massStart, members, self } = this.#context;
@@ -74,8 +73,7 @@ export class Heartbeats {
     for (const [id, checksum] of checksums) digest ^= id + checksum;
     const own = this.#own;
     const isDue = own?.slot !== slot || own.generation !== generation || own.ext !== self.ext;
-    const hasChanged = !isDue && own.isWatching !== isWatching;
-    if (!isDue && !hasChanged && digest === this.#ownDigest) return;
+    if (!isDue && own.isWatching === isWatching && digest === this.#ownDigest) return;
     this.#own = { slot, generation, ext: self.ext, isWatching };
     this.#ownDigest = digest;
     this.count();
@@ -85,7 +83,8 @@ export class Heartbeats {
     // When only the digest has changed, keep the existing send schedule (by passing undefined). The digests of all
     // members change at the same moment, so restarting the schedule would synchronize their heartbeats.
     this.offload?.send(datagram, members.address(slot), isDue ? nowMs : undefined, config.ringIntervalMs);
-    if (hasChanged && massStart.trustsHeartbeats) this.#outbox.sendEncoded([datagram], slot);
+    if (!isDue && own.isWatching && !isWatching && massStart.trustsHeartbeats)
+      this.#outbox.sendEncoded([datagram], slot);
   }
 
   /** Stops sending heartbeats. Call this when we have no predecessor. */
@@ -187,8 +186,8 @@ const ping = new Uint8Array(PING_BYTES_MAX);
 export function encodeHeartbeat({ checksums, members, self }: Context, slot: number, isWatching = false): Uint8Array {
   const digests = encodeDigests(
     members.isRepaired(slot) && members.isRepaired(members.selfSlot)
-      ? { members: members.stateDigest, checksums, isWatching }
-      : { members: members.nameDigest, checksums: undefined, isWatching },
+      ? { members: members.stateDigest, checksums }
+      : { members: members.nameDigest, checksums: undefined },
   );
-  return ping.slice(0, self.encodePing(ping, 0, HEARTBEAT, members.nameBytes(slot), digests));
+  return ping.slice(0, self.encodeHeartbeat(ping, members.nameBytes(slot), { digests, isWatching }));
 }

@@ -54,7 +54,7 @@ export class Ring {
   #heartbeatMs = 0;
   /** The last heartbeat of a member that we do not know yet, if it said `isWatching`, and how far ahead that member is. */
   #unknown: { readonly heardMs: number; readonly distance: number } | undefined;
-  /** What the successor's last heartbeat said (see Digests). */
+  /** What the successor's last heartbeat said (see HeartbeatContent). */
   #isSuccessorWatching = false;
   /** True from an unanswered ping to the successor until a successor shows a sign of life. */
   #missesSuccessor = false;
@@ -169,7 +169,7 @@ export class Ring {
     const { slot, generation } = this.#successor;
     if (slot < 0 || from !== slot || members.generation(slot) !== generation) return;
     if (this.#awaitsList(nowMs, this.#successor)) this.watchAt(nowMs);
-    this.heartbeats.onHeartbeat(nowMs, this.#successor, isWatching !== this.#isSuccessorWatching);
+    this.heartbeats.onHeartbeat(nowMs, this.#successor, this.#isSuccessorWatching && !isWatching);
     this.#heardMs = nowMs;
     this.#isSuccessorWatching = isWatching;
     this.#noteSuccessor(true);
@@ -363,7 +363,7 @@ export class Ring {
     if (this.#successor.slot >= 0) this.probe(this.#successor.slot);
   }
 
-  /** After a mass start, our heartbeat tells the predecessor at once whether we still hear a successor. */
+  /** After a mass start, our heartbeat tells the predecessor whether we still hear a successor. */
   #noteSuccessor(isHeard: boolean): void {
     if (this.#missesSuccessor !== isHeard) return;
     this.#missesSuccessor = !isHeard;

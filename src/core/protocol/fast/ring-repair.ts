@@ -122,7 +122,7 @@ export class RingRepair {
     const { heartbeats, successor } = this.#parts.ring;
     const members = heartbeats.offload?.takeDigest();
     if (members === undefined || this.#theirs === undefined || this.#peer !== successor) return false;
-    this.onDigests(nowMs, successor, { ...this.#theirs, members });
+    this.onDigests(nowMs, successor, { members, checksums: this.#theirs.checksums });
     return true;
   }
 

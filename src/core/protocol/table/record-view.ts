@@ -99,6 +99,10 @@ export class RecordView implements AliveParts {
   get wantsNack(): boolean {
     return this.#u8[this.#at + RECORD.nack] !== 0;
   }
+  /** True for a heartbeat whose sender vouches for its successor. */
+  get isWatching(): boolean {
+    return this.#u8[this.#at + RECORD.nack] !== 0;
+  }
   get isRefused(): boolean {
     return ((this.#u8[this.#at + RECORD.flags] as number) & RECORD_FLAG.refused) !== 0;
   }
