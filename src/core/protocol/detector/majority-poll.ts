@@ -20,6 +20,8 @@ const POLLED_MAX = 128;
 const SAMPLES = [22, 44, POLLED_MAX] as const;
 /** The size of the first sample when a HostProbe is likely to win the poll. */
 const FEW_PROBERS = 6;
+/** A poll that is not won tells at most this many probers of the death. Further ones mostly get duplicates. */
+const ANNOUNCED_MAX = 44;
 /** The number of rounds in which silent probers are asked again. */
 const ATTEMPTS = 3;
 
@@ -134,14 +136,13 @@ export class MajorityPoll {
 
   /**
    * False when so many probers are silent that not even the largest sample is likely to win, as in a split. The margin
-   * is one standard deviation of the share that has answered, and less before the largest sample, which costs most.
+   * is one standard deviation of the share that has answered.
    */
   get #isPromising(): boolean {
-    const { probers, votes, voters } = this.#tally();
-    const most = Math.min(POLLED_MAX, voters);
-    const margin = (this.#asked.length > SAMPLES[0] ? 0.2 : 0.5) / Math.sqrt(probers.length);
-    const share = Math.min(1, votes / probers.length + margin);
-    return votes > 0 && share * most >= this.#votesNeeded(most, voters);
+    const asked = this.#asked.length;
+    const most = Math.min(POLLED_MAX, this.#plan.voters);
+    const share = Math.min(1, 1 - this.#silent.size / asked + 0.5 / Math.sqrt(asked));
+    return asked > this.#silent.size && share * most >= this.#votesNeeded(most);
   }
 
   /** How much longer a poll that is won stays open, in case a prober still forwards an ack of the accused, ms. */
@@ -192,12 +193,12 @@ export class MajorityPoll {
     }
   }
 
-  /** Sends the status of the accused to the probers that have answered. */
+  /** Sends the status of the accused to probers that have answered. */
   announce(): void {
     const answered = this.#probers.slice(0, this.#asked.length).filter((prober) => !this.#silent.has(prober));
     const batch = new UpdateBatch();
     batch.addMember(this.#port.context.members, this.#plan.accused);
-    batch.send(this.#port.outbox, answered);
+    batch.send(this.#port.outbox, answered.slice(0, ANNOUNCED_MAX));
   }
 
   close(): void {
@@ -235,20 +236,19 @@ export class MajorityPoll {
       this.#asked.push(ping);
       this.#silent.set(prober, ping);
     }
-    const { probers, votes, voters } = this.#tally();
-    this.#samples.push({ probers, lacking: this.#votesNeeded(probers.length, voters) - votes });
+    this.#addSample();
   }
 
   /**
-   * Probers are picked among the members that are listed as alive, so a sample says nothing about the others. In a
+   * Probers are picked among the members that are listed as alive, so the sample says nothing about the others. In a
    * split, each further death or suspicion raises our side's share of those members.
    */
-  #tally(): { probers: number[]; votes: number; voters: number } {
+  #addSample(): void {
     const { members } = this.#port.context;
     const probers = this.#probers.slice(0, this.#asked.length).filter((prober) => members.isAlive(prober));
+    const voters = Math.min(this.#plan.voters, members.aliveCount - (members.isAlive(this.#plan.accused) ? 2 : 1));
     const votes = probers.filter((prober) => !this.#silent.has(prober)).length;
-    const others = members.aliveCount - (members.isAlive(this.#plan.accused) ? 2 : 1);
-    return { probers, votes, voters: Math.min(this.#plan.voters, others) };
+    this.#samples.push({ probers, lacking: this.#votesNeeded(probers.length, voters) - votes });
   }
 
   #votesNeeded(asked: number, voters = this.#plan.voters): number {
