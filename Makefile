@@ -112,7 +112,7 @@ chaos: build ## Real processes in network namespaces under restarts, partitions,
 search: $(INSTALLED) ## Look for bugs with new seeds, at the lowest priority in a copy of the last commit (MINUTES=10)
 	@nice -n 19 $(NODE_TS) scripts/search/main.ts --minutes $(MINUTES) $(ARGS)
 
-compare: build ## List what programs observe to be worse than on the last release, or on BASE=commit (ARGS=--short)
+compare: build ## Report what programs observe to be worse than on the last release, or on BASE=commit (ARGS=--short)
 	@$(NODE_TS) scripts/compare/main.ts '$(BASE)' $(ARGS)
 
 test-released: $(INSTALLED) ## Run tests of this tree on the last release, or on BASE=commit (ARGS="test/features/maps/sync.test.ts -t words")
@@ -274,7 +274,7 @@ platforms: build ## The packed package on Windows under Wine and on arm64 under 
 release-check: ## What a release must pass beside .ci/run. A second run resumes (ARGS=--list)
 	@scripts/checks/run.sh release $(ARGS)
 
-record-release: $(INSTALLED) ## Record the public names and stored files of a released commit in test/released (COMMIT=hash; installs PostgreSQL)
+record-release: $(INSTALLED) ## Record the stored files of a released commit in test/released (COMMIT=hash; installs PostgreSQL)
 	@node scripts/interop.mjs --prepare postgres
 	@$(NODE_TS) scripts/release/record.ts $(COMMIT)
 

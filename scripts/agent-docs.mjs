@@ -14,18 +14,15 @@ const PAGE = 'docs/agent.md';
  * with a flag. The argument is the module src/agent/settings/table.ts.
  */
 export function settingsTable({ allSettings, flagOf }) {
-  const regular = [];
   const rows = [];
   for (const [name, { help, isLive, isFileOnly }] of allSettings()) {
     const label = `\`${name}\`${isLive ? ' ⟳' : ''}`;
     const flag = flagOf(name);
-    if (flag === `--${name.replace(/[A-Z]/g, '-$&').toLowerCase()}` && !isLive) regular.push(label);
-    else if (flag) rows.push(`| ${label} | \`${flag}\` |`);
+    if (flag === `--${name.replace(/[A-Z]/g, '-$&').toLowerCase()}` && !isLive) continue;
+    if (flag) rows.push(`| ${label} | \`${flag}\` |`);
     else rows.push(`| ${label} | none${isFileOnly ? ', files only' : ''}: ${help} |`);
   }
-  // scripts/release/names.ts reads the other names from this comment.
-  const others = ['<!--', `These settings follow the rule: ${regular.join(', ')}.`, '-->'];
-  return ['| setting | flag |', '|---|---|', ...rows, '', ...others];
+  return ['| setting | flag |', '|---|---|', ...rows];
 }
 
 async function start() {

@@ -12,7 +12,7 @@ process.chdir(root);
 const OUT = join(root, 'out', 'interop');
 /**
  * The commit that settled the wire, the last releases without links, actors, alarms and publish(), the first with
- * publish(), the first that marks an alarm's crashes, and the latest.
+ * publish(), the first that marks an alarm's crashes, the one that counts them in rows, and the latest.
  */
 const SETTLED = 'eecc2c65a3';
 const EARLIER = '2382bf0';
@@ -21,7 +21,8 @@ const RELEASED = '628c7aa1';
 const UNROUTED = 'a49107c7';
 const ROUTED = '98bc2e88';
 const MARKING = 'd50a9075';
-const LATEST = '037b54c1';
+const COUNTING = '037b54c1';
+const LATEST = '0ad7a0a4';
 /** The exit code of scripts/release/build.ts when the history lacks the commit. */
 const EXIT_NO_COMMIT = 3;
 /** From conda-forge. docs/consul.md names these versions. */
@@ -123,6 +124,7 @@ const SUITES = {
       RELEASED: buildVersion(RELEASED),
       ROUTED: buildVersion(ROUTED),
       MARKING: buildVersion(MARKING),
+      COUNTING: buildVersion(COUNTING),
       LATEST: buildVersion(LATEST),
     }),
   },

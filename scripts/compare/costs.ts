@@ -17,7 +17,11 @@ const SLACK = {
 } as const;
 const FACTOR = 1.5;
 
-export type Observation = `${keyof typeof SLACK}: ${string}`;
+type Kind = keyof typeof SLACK;
+/** The kinds that are a loss or a wrong result. The others are costs, which a change may have. */
+const FAULTS: readonly Kind[] = ['missing', 'twice', 'unhandled', 'never settles'];
+
+export type Observation = `${Kind}: ${string}`;
 /** What one run has observed. More is worse, and what is absent is 0. */
 export type Costs = Partial<Record<Observation, number>>;
 /** For each case, the costs of each seed. */
@@ -37,8 +41,15 @@ export function worseIn(oracle: Runs, ours: Runs): Difference[] {
     (Object.keys(runs[0] ?? {}) as Observation[]).flatMap((observation) => {
       const before = Math.max(0, ...(oracle[name] ?? []).map((costs) => costs[observation] ?? 0));
       const after = Math.min(...runs.map((costs) => costs[observation] ?? 0));
-      const slack = SLACK[observation.slice(0, observation.indexOf(':')) as keyof typeof SLACK];
-      return after > FACTOR * before + slack ? { observation, name, before, after } : [];
+      return after > FACTOR * before + SLACK[kindOf(observation)] ? { observation, name, before, after } : [];
     }),
   );
+}
+
+export function isFault(observation: Observation): boolean {
+  return FAULTS.includes(kindOf(observation));
+}
+
+function kindOf(observation: Observation): Kind {
+  return observation.slice(0, observation.indexOf(':')) as Kind;
 }

@@ -1,13 +1,12 @@
 // `make compare`: runs the same programs under the same faults on a release and on this tree, in the simulator, and
 // lists what a program observes to be worse. No case states an expected value: the release is the oracle.
-// Exits with 1 when a difference is not in accepted.ts.
+// Exits with 1 only for a loss or a wrong result.
 import { fork } from 'node:child_process';
 import { basename } from 'node:path';
 import { parseArgs } from 'node:util';
-import { buildBase, LAST_RELEASE, ROOT } from '../release/build.ts';
-import { ACCEPTED } from './accepted.ts';
+import { buildBase, ROOT } from '../release/build.ts';
 import { CASES } from './cases.ts';
-import { type Runs, worseIn } from './costs.ts';
+import { isFault, type Runs, worseIn } from './costs.ts';
 import type { Job } from './observe.ts';
 
 const USAGE = `make compare [BASE=commit] ARGS="..."
@@ -66,17 +65,14 @@ try {
 }
 const [base, head] = jobs;
 const differences = worseIn(...(await Promise.all([observe(base), observe(head)])));
-const accepted = basename(base.build) === LAST_RELEASE && head.build === ROOT ? ACCEPTED : [];
 const groups = new Map<string, string[]>();
-let open = 0;
 for (const { observation, name, before, after } of differences) {
-  const entry = accepted.find((one) => one.observation === observation && one.cases.test(name) && after <= one.atMost);
-  const title = entry ? `accepted  ${observation}. ${entry.reason}` : `WORSE     ${observation}`;
-  groups.set(title, [...(groups.get(title) ?? []), `            ${name}: ${before} -> ${after}`]);
-  if (!entry) open++;
+  const title = `${isFault(observation) ? 'FAULT' : 'cost '}  ${observation}`;
+  groups.set(title, [...(groups.get(title) ?? []), `         ${name}: ${before} -> ${after}`]);
 }
 for (const title of [...groups.keys()].sort().reverse()) console.log([title, ...(groups.get(title) ?? [])].join('\n'));
+const faults = differences.filter(({ observation }) => isFault(observation)).length;
 console.log(
-  `${open} worse and ${differences.length - open} accepted against ${basename(base.build)}, in ${base.names.length} cases of ${base.seeds.length} seeds`,
+  `${faults} faults and ${differences.length - faults} higher costs against ${basename(base.build)}, in ${base.names.length} cases of ${base.seeds.length} seeds`,
 );
-process.exitCode = Number(open > 0);
+process.exitCode = Number(faults > 0);

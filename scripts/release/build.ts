@@ -9,7 +9,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
 export const ROOT = fileURLToPath(new URL('../..', import.meta.url));
-export const LAST_RELEASE = '037b54c1';
+export const LAST_RELEASE = '0ad7a0a4';
 const EXIT_NO_COMMIT = 3;
 
 function lockedPackages(root: string): string[] {

@@ -9,7 +9,6 @@ import { createInterface } from 'node:readline';
 import { setTimeout as pause } from 'node:timers/promises';
 import type * as Hearsay from '../../src/index.ts';
 import { freePort } from '../programs.mjs';
-import { manifestOf } from './names.ts';
 
 type Ask = (method: string, path: string, body?: string | Uint8Array) => Promise<string>;
 type Row = Readonly<Record<string, unknown>>;
@@ -119,7 +118,7 @@ export async function withAgent<T>(
     ...['--log-format', 'text', '--data-dir', folder, '--keys-file', join(folder, 'keys.json')],
     ...['--http-tokens', join(runtime, 'tokens')],
   ];
-  const agent = spawn(process.execPath, [join(root, manifestOf(root).bin.hearsay), ...args], {
+  const agent = spawn(process.execPath, [join(root, 'dist', 'cli', 'main.js'), ...args], {
     env: { XDG_RUNTIME_DIR: runtime, NO_COLOR: '1', ...env },
     stdio: ['ignore', 'ignore', 'pipe'],
   });

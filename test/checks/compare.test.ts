@@ -1,8 +1,7 @@
 // The judgement of `make compare`.
 import { expect, it } from 'vitest';
-import { ACCEPTED } from '../../scripts/compare/accepted.ts';
 import { CASES } from '../../scripts/compare/cases.ts';
-import { worseIn } from '../../scripts/compare/costs.ts';
+import { isFault, worseIn } from '../../scripts/compare/costs.ts';
 
 const runs = (observation, values) => ({ one: values.map((value) => (value > 0 ? { [observation]: value } : {})) });
 
@@ -20,8 +19,13 @@ it.each([
   expect(worseIn(runs(observation, before), runs(observation, after))).toEqual(isWorse ? [difference] : []);
 });
 
-it('each case has its own name, and each accepted difference names some', () => {
+it('each case has its own name', () => {
   const names = CASES.map(({ name }) => name);
   expect(new Set(names).size).toBe(names.length);
-  expect(ACCEPTED.filter(({ cases }) => !names.some((name) => cases.test(name)))).toEqual([]);
+});
+
+it('only a loss or a wrong result is a fault', () => {
+  const faults = ['missing: publish', 'twice: effect', 'unhandled: POOL_ENDED', 'never settles: leave()'];
+  const costs = ['ms: leave()', 'MB: heap', 'warning: HEARSAY_SHUTDOWN', 'order: join after dead'];
+  expect([...faults, ...costs].filter(isFault)).toEqual(faults);
 });

@@ -169,7 +169,7 @@ describe('on one database', { timeout: 300_000 }, () => {
   }
 
   // Guarantees actor-10, release-2
-  test.each(['INTEROP_MARKING', 'INTEROP_LATEST'])(
+  test.each(['INTEROP_MARKING', 'INTEROP_COUNTING', 'INTEROP_LATEST'])(
     'handlers that a crash of %s has cut short see attempt 2, and so do ours after a rollback',
     async (variable) => {
       const latest = await actorsOf(variable);
@@ -196,7 +196,7 @@ describe('on one database', { timeout: 300_000 }, () => {
   test.each(['upgrade', 'rollback'])(
     'alarms with two crashes all run after the %s, beside the rows of 0.7.0',
     async (way) => {
-      const releases = [await actorsOf('INTEROP_LATEST'), next];
+      const releases = [await actorsOf('INTEROP_COUNTING'), next];
       const [first, second] = way === 'upgrade' ? releases : releases.toReversed();
       const pool = await newPool();
       const rows = async () =>

@@ -49,6 +49,7 @@ it('the deprecated counters of maps count', async () => {
   expect((await sim.cluster('n1').stats()).engine.stateMessagesReceived).toBeGreaterThan(0);
 });
 
+// Guarantee release-1
 it('the functions of keys may be taken off their object', async () => {
   const [first, second] = [1, 2].map((byte) => new Uint8Array(16).fill(byte)) as [Uint8Array, Uint8Array];
   const { list, add, use, remove } = (await startNode('a', { keys: [first] })).keys;
