@@ -22,7 +22,7 @@ const UNITS = [
 /** Tests that measure their process, call `gc()`, or depend on what it has done before. */
 const SEPARATE = [
   'test/agent/http/node-server.test.ts',
-  'test/cluster/{handover,launch,option-forms,thread-time}.test.ts',
+  'test/cluster/{handover,launch,thread-time}.test.ts',
   'test/house/{recipes,recipe-faults}.test.ts',
   'test/core/native/memory.test.ts',
   'test/features/registry/fetch.test.ts',

@@ -1,6 +1,6 @@
 import { Cluster, Leaf, MemberReader, NetTransport, parseAddress } from 'hearsay';
 import { runChaosTrial, runMapTrial, runTrial, runZoneTrial, Simulation } from 'hearsay/sim';
-import { afterEach, expect, onTestFinished, test, vi } from 'vitest';
+import { expect, onTestFinished, test } from 'vitest';
 import { resolveOptions } from '../../src/cluster/input/resolve-options.ts';
 import { leafSettings } from '../../src/cluster/leaf/options.ts';
 import { resolveMapOptions } from '../../src/features/maps/map-options.ts';
@@ -9,11 +9,6 @@ import { LONG } from '../helpers/long.ts';
 
 const KEYS = [Buffer.alloc(32, 0xfb), Buffer.alloc(16, 1)];
 const KEYS_TEXT = `${KEYS[0].toString('base64url')}, ${KEYS[1].toString('base64')}\n`;
-
-const warnings = [];
-process.on('warning', ({ code, message }) => code === 'HEARSAY_UNKNOWN_OPTION' && warnings.push(message));
-afterEach(() => void warnings.splice(0));
-const warned = () => new Promise((resolve) => setImmediate(() => resolve(warnings.splice(0))));
 
 test('options of a cluster as text give the settings of their clean form', () => {
   const settingsOf = (options) => resolveOptions({ name: 'a', ...options });
@@ -83,20 +78,22 @@ test('methods take text too', LONG, async () => {
   expect(() => map.set('k', 'long')).toThrow('at most 2 bytes');
   expect(await node.broadcast('x', { ack: 'true', order: 'Sender' })).toMatchObject({ silent: 0 });
   await node.leave({ timeoutMs: '2s' });
-  expect(await warned()).toEqual([]);
 });
 
-test('each method that runs without an unknown option warns of it, once', LONG, async () => {
+test('each method refuses an unknown option', LONG, async () => {
   const node = await startNode('a', { profile: 'fast' });
   const odd = { odd: 1 };
-  const registry = node.registry({ ...odd, massLoss: odd });
+  for (const options of [odd, { massLoss: odd }]) expect(() => node.registry(options)).toThrow('odd: unknown option');
+  const registry = node.registry();
   await registry.register({ name: 'web', port: 80 });
   const map = node.map('m');
   const leaf = await Leaf.start({ seeds: [node.self.address], requireJoin: true });
   onTestFinished(() => leaf.stop());
   const sim = new Simulation();
+  sim.addNode('n0');
   const calls = {
-    'members()': () => new MemberReader(node.memberHandle).members(odd) && node.members(odd),
+    'members()': () => node.members(odd),
+    'members() of a reader': () => new MemberReader(node.memberHandle).members(odd),
     'owners()': () => node.owners('k', odd),
     'estimate()': () => node.estimate({ ...odd, cycles: 1 }),
     'instances()': () => registry.instances('web', odd),
@@ -118,30 +115,21 @@ test('each method that runs without an unknown option warns of it, once', LONG, 
     tuning: () => new Simulation({ tuning: odd }),
     'map.snapshot()': () => sim.map('n0', 'm').snapshot(odd),
   };
-  expect(await warned()).toEqual([expect.stringMatching(/^registry\(\) /), expect.stringMatching(/^massLoss /)]);
-  for (const [method, call] of Object.entries(calls)) {
-    await call();
-    await call();
-    expect((await warned()).map((text) => text.split(':')[0])).toEqual([`${method} ignores odd`]);
-  }
+  const refusal = { code: 'ERR_ARGUMENT_INVALID', message: expect.stringContaining('odd: unknown option') };
+  for (const [method, call] of Object.entries(calls))
+    await expect(Promise.resolve().then(call), method).rejects.toMatchObject(refusal);
 });
 
 test.each([runTrial, runChaosTrial, runMapTrial, runZoneTrial])('so does a trial: %#', async (run) => {
-  const trace = vi.fn(() => {
-    throw new Error('enough');
-  });
-  await Promise.resolve()
-    .then(() => run(1, { trace, bakend: 'js' }))
-    .catch(() => undefined);
-  expect(await warned()).toEqual([expect.stringContaining('ignores bakend: unknown option, did you mean "backend"?')]);
+  await expect(Promise.resolve().then(() => run(1, { bakend: 'js' }))).rejects.toThrow('did you mean "backend"?');
 });
 
-test('the warning suggests the option, and covers a value in place of the options', LONG, async () => {
+test('a refusal suggests the option and changes nothing, and an option without a value passes', async () => {
   const node = await startNode('a');
-  expect(node.owners('k', { tags: { role: 'db' }, service: undefined })).toHaveLength(1);
-  node.map('m').set('k', 'v', 5000);
-  expect(await warned()).toEqual([
-    'owners() ignores tags: unknown option, did you mean "tag"? (it has tag, service, copies)',
-    'map.set() ignores its options, which are not an object (it has ttlMs)',
-  ]);
+  const map = node.map('m');
+  expect(() => map.set('k', 'v', { ttl: 50 })).toThrow('ttl: unknown option, did you mean "ttlMs"?');
+  expect(() => map.set('k', 'v', 5000)).toThrow('options: expected an object (map.set() has ttlMs)');
+  expect(map.has('k')).toBe(false);
+  expect(() => node.registry().instances('web', { tags: 'v2' })).toThrow('did you mean "tag"?');
+  expect(node.owners('k', { tags: undefined })).toHaveLength(1);
 });

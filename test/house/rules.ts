@@ -205,8 +205,6 @@ const EXCEPTIONS: Readonly<Record<string, readonly string[]>> = {
   'src/extensions/jobs/sender.ts': ['../actors/json.ts'],
   'src/extensions/jobs/run.ts': ['../actors/json.ts', '../../features/shards/remote-error.ts'],
   'src/extensions/jobs/remote-worker.ts': ['../../features/shards/remote-error.ts'],
-  // It warns of a misspelt option, which changes no result.
-  'src/core/util/options.ts': ['node:process'],
   // Shows which profile its Cluster chooses.
   'src/agent/settings/show.ts': ['../../core/protocol/base/tuning.ts'],
   // Sends datagrams to a unix socket. Node cannot do this.

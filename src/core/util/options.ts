@@ -1,7 +1,6 @@
 // Options of the library often come from variables and files, so they may be text: '8080', 'true', '1m30s', 'a,b'. A
 // "form" is a converter for one option: it converts the text if it can parse it. The caller then validates the result.
-import { emitWarning } from 'node:process';
-import type { WarningCode } from './errors.ts';
+import { invalidArgument } from './error-helpers.ts';
 import { unknownKeys } from './misspelling.ts';
 import { parseBoolean, parseChoice, parseDuration, parseList, parseNumber, parsePairs } from './parse.ts';
 
@@ -15,10 +14,6 @@ export type Overrides<T> = { [K in keyof T]?: T[K] | undefined };
 
 /** Options after their defaults were filled in. */
 export type Resolved<T> = { [K in keyof T]-?: Exclude<T[K], undefined> };
-
-/** The maximum number of remembered warnings. It is bounded because option keys may come from data. */
-const WARNED_MAX = 256;
-const warned = new Set<string>();
 
 export const AS_IS: Form = (value) => value;
 export const NUMBER = fromText(parseNumber);
@@ -55,15 +50,13 @@ export function converted<T>(options: T, forms: Readonly<Record<string, Form>>):
   return result;
 }
 
-/**
- * Like converted(), but also warns of unknown options, once for each method and option. It does not throw, because
- * earlier releases accepted such calls.
- */
+/** Like converted(), but throws ERR_ARGUMENT_INVALID for an unknown option that has a value. */
 export function readOptions<T>(method: string, options: T, forms: Readonly<Record<string, Form>>): T {
-  if (typeof options === 'object') {
-    for (const key in options)
-      if (!Object.hasOwn(forms, key) && options[key] !== undefined) warnOfOption(method, forms, key);
-  } else if (options !== undefined) warnOfOption(method, forms, undefined);
+  if (options === undefined) return options;
+  if (typeof options !== 'object' || options === null) throw refusal(method, 'options: expected an object', forms);
+  for (const key in options)
+    if (!Object.hasOwn(forms, key) && Object.hasOwn(options, key) && options[key] !== undefined)
+      throw refusal(method, unknownKeys('', defined(options), Object.keys(forms)).join('; '), forms);
   return converted(options, forms);
 }
 
@@ -81,19 +74,7 @@ function fromText(parse: (text: string) => unknown): Form {
   return (value) => (typeof value === 'string' ? (parse(value) ?? value) : value);
 }
 
-/** Warns of an unknown option. `key` is undefined when the options are not an object. */
-function warnOfOption(method: string, forms: object, key: string | undefined): void {
-  warnOnce('HEARSAY_UNKNOWN_OPTION', `${method} ${key}`, () => {
-    const known = Object.keys(forms);
-    const [problem] =
-      key === undefined ? ['its options, which are not an object'] : unknownKeys('', { [key]: 0 }, known);
-    return `${method} ignores ${problem}${known.length > 8 ? '' : ` (it has ${known.join(', ')})`}`;
-  });
-}
-
-/** Emits a warning of the process about a mistake in the program, once for each `id`. */
-export function warnOnce(code: WarningCode, id: string, message: () => string): void {
-  if (warned.has(id) || warned.size >= WARNED_MAX) return;
-  warned.add(id);
-  emitWarning(message(), { type: 'HearsayWarning', code });
+function refusal(method: string, problem: string, forms: object): Error {
+  const known = Object.keys(forms);
+  return invalidArgument(`${problem}${known.length > 8 ? ` (in ${method})` : ` (${method} has ${known.join(', ')})`}`);
 }

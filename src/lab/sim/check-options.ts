@@ -29,7 +29,10 @@ const NODE_OPTIONS: Forms<NodeOptions> = {
   lacks: AS_IS,
   clockRate: AS_IS,
 };
-const TUNING = asIs(Object.keys(PROFILES.lan({ name: '', address: { ip: new Uint8Array(4), port: 0 } })));
+const TUNING = asIs([
+  ...Object.keys(PROFILES.lan({ name: '', address: { ip: new Uint8Array(4), port: 0 } })),
+  'isInline',
+]);
 /** Options of the network that are shares, from 0 to 1. */
 const SHARES = ['loss', 'duplication', 'reordering', 'brokenStreams'] as const;
 
@@ -60,7 +63,7 @@ export function checkOptions({ seed = 1, network = {}, ...others }: SimulationOp
   if (problems.length > 0) throw new HearsayError('ERR_ARGUMENT_INVALID', `Simulation options: ${problems.join('; ')}`);
 }
 
-/** Warns of unknown options of a node. */
+/** Throws ERR_ARGUMENT_INVALID for an unknown option of a node. */
 export function checkNodeOptions(options: NodeOptions): void {
   readOptions('tuning', readOptions('addNode()', options, NODE_OPTIONS).tuning, TUNING);
 }

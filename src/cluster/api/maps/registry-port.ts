@@ -30,7 +30,8 @@ const OPTIONS: MapOptions = {
 };
 
 interface RegistryNode extends ClusterNode {
-  map(name: string, options: MapOptions): ClusterMap;
+  map(name: string, options?: MapOptions): ClusterMap;
+  mapNames(): string[];
   ping(member: string): Promise<number>;
 }
 
@@ -52,7 +53,8 @@ export function openRegistry(
     node: cluster.name,
     startedMs: cluster.self.startedAt ?? 0,
     clock,
-    map: cluster.map(SERVICES_MAP, OPTIONS),
+    // It is open already if an earlier call has had wrong options.
+    map: cluster.map(SERVICES_MAP, cluster.mapNames().includes(SERVICES_MAP) ? undefined : OPTIONS),
     members: () => bridge.members(),
     afterWork: () => bridge.afterWork?.(),
     distances: async () => roundTripsByName(await distancesTo(bridge.members(), cluster)),
