@@ -8,11 +8,6 @@ import type { ActorsOptions, AlarmContext } from './types.ts';
 const MAILBOX = 1024;
 const COUNT = 256;
 const STORED_IDLE_MS = 300_000;
-/**
- * The default `takeoverMs` for actors without a store. Their state is lost when another host takes over, so the wait
- * must outlast a process pause or a short partition.
- */
-const MEMORY_TAKEOVER_MS = 10_000;
 const INT32_MAX = 2 ** 31 - 1;
 /** Names that a method cannot have, because `await` and JSON.stringify() look for them on a stub. */
 export const RESERVED_METHODS: readonly string[] = ['then', 'toJSON'];
@@ -52,7 +47,7 @@ export function definitionOf(name: string, given: ActorsOptions<unknown, unknown
     throw invalidArgument('actors: expected options with `init` and `methods`');
   const { init, alarm, store, migrate, onLoss, ...options } = converted(given, FORMS);
   const { version = 1, mailbox = MAILBOX, timeoutMs = TIMEOUT_MS, idleMs = store ? STORED_IDLE_MS : 0 } = options;
-  const { count = COUNT, quorum, minUptimeMs, takeoverMs = store ? undefined : MEMORY_TAKEOVER_MS } = options;
+  const { count = COUNT, quorum, minUptimeMs, takeoverMs } = options;
   const { alarmConcurrency } = options;
   const methods = new Map(Object.entries(Object(options.methods)) as [string, Method][]);
   const problems = unknownKeys('', { ...given }, Object.keys(FORMS));

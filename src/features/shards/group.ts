@@ -47,8 +47,9 @@ export class Group {
     };
   }
 
-  becomeHost(settings: HostSettings): void {
+  becomeHost(settings: HostSettings): ShardHost {
     this.host = new ShardHost(this.context, settings, this.#shared);
+    return this.host;
   }
 
   onCall(from: string, body: Uint8Array, reply: (body: Uint8Array | undefined) => void): void {

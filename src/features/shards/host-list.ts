@@ -26,6 +26,8 @@ export class HostList {
   readonly #departures = new Map<string, Departure>();
   readonly #losses = new Map<string, HostLosses>();
   readonly #stability: Stability;
+  /** The hosts that have fallen silent, the earliest first, until they return, end or are replaced. */
+  readonly #silent = new Set<string>();
   #view = new HostsView([]);
   #changedMs: number;
   #isStale = false;
@@ -52,6 +54,11 @@ export class HostList {
   get view(): HostsView {
     if (this.#isStale) this.#refresh();
     return this.#view;
+  }
+
+  /** The number of hosts, with those that may be running on the other side of a partition. */
+  get sizeWithSilent(): number {
+    return this.view.hosts.length + this.#silent.size;
   }
 
   /** The hosts that are gone, the earliest first. */
@@ -144,10 +151,19 @@ export class HostList {
       (['version', 'storage', 'excluded'] as const).some((field) => host[field] !== this.#view.all[i]?.[field]);
     if (view.digest !== this.#view.digest || view.all.some(differs)) {
       this.#stability.onChange(this.#view, view, port.node, port.clock.now());
+      this.#countSilent(this.#view, view);
       this.#view = view;
       this.#changedMs = port.clock.now();
     }
     this.#isStale = false;
+  }
+
+  /** A new host replaces a silent one. Otherwise machines that are lost one by one would add up to a majority. */
+  #countSilent(before: HostsView, after: HostsView): void {
+    const arrivals = after.hosts.filter(({ name }) => !before.host(name));
+    const added = arrivals.filter(({ name }) => !this.#silent.delete(name));
+    for (const name of [...this.#silent].slice(0, added.length)) this.#silent.delete(name);
+    for (const { name } of before.hosts) if (this.#departures.get(name)?.hasEnded === false) this.#silent.add(name);
   }
 
   #noteDeparture(host: Host, isReplaced: boolean): void {
@@ -158,10 +174,11 @@ export class HostList {
     const known = this.#departures.get(name) ?? { atMs: nowMs, before, hasEnded: false };
     const hasEnded = known.hasEnded || isReplaced || port.absence(name) === 'ended';
     this.#departures.set(name, { ...known, host, hasEnded });
+    if (hasEnded) this.#silent.delete(name);
     // Forget a departed host when its departure is old, or when too many are kept. But keep it while the map still has
     // its record, because the map would not report that record again.
     const isOld = nowMs - known.atMs > TAKEOVER_MS_MAX || this.#departures.size > DEPARTURES_MAX;
-    if (isOld && !port.map.read(name, this.#name))
+    if (isOld && !this.#silent.has(name) && !port.map.read(name, this.#name))
       for (const kept of [this.#records, this.#departures, this.#losses]) kept.delete(name);
   }
 }

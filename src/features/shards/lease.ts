@@ -8,34 +8,42 @@ import type { Context } from './context.ts';
  */
 const BLOCKED_MS = 600;
 
+const lengthOf = (needed: number): number => (needed === 0 ? BLOCKED_MS : QUORUM_LEASE_MS);
+
 /**
  * Proof that a host can reach a quorum. The member list cannot prove that: a member that is cut off takes seconds to
  * suspect all others, but they declare it dead within one second. When no quorum is configured, the lease needs no
  * confirmation from others, and lapses only while the host is blocked or paused.
  */
 export class Lease implements Holder {
-  /** Number of other hosts that must confirm. */
-  readonly needed: number;
   /** Called once per lapse of the lease, before the lease becomes valid again. `renewedMs` is its last renewal. */
   onLapse: ((renewedMs: number) => void) | undefined;
   readonly #context: Context;
   readonly #contacts: Contacts;
+  readonly #quorum: () => number;
   readonly #onTick: () => void;
   #untilMs = Number.NEGATIVE_INFINITY;
   #graceUntilMs = Number.NEGATIVE_INFINITY;
   #tickedMs: number;
   #wasValid = false;
   #isHeld = false;
+  /** The value of `needed` at the last extension. */
+  #extendedWith = 0;
   /** The cached result of quorums(), and the inputs from which it was computed. */
-  #known: { readonly view: unknown; readonly away: string; readonly quorums: readonly Quorum[] } | undefined;
+  #known: { readonly view: unknown; readonly key: string; readonly quorums: readonly Quorum[] } | undefined;
 
-  constructor(context: Context, contacts: Contacts, quorum: number, onTick: () => void) {
+  constructor(context: Context, contacts: Contacts, quorum: () => number, onTick: () => void) {
     this.#context = context;
     this.#contacts = contacts;
-    this.needed = quorum - 1;
+    this.#quorum = quorum;
     this.#onTick = onTick;
     this.#tickedMs = context.clock.now();
     contacts.add(this);
+  }
+
+  /** Number of other hosts that must confirm. */
+  get needed(): number {
+    return this.#quorum() - 1;
   }
 
   get isValid(): boolean {
@@ -77,13 +85,14 @@ export class Lease implements Holder {
   }
 
   quorums(): readonly Quorum[] {
-    if (this.needed === 0) return NOBODY;
+    const { needed } = this;
+    if (needed === 0) return NOBODY;
     const { view } = this.#context.hosts;
     const inLostZones = this.#inLostZones;
-    const away = inLostZones.length === 0 ? '' : JSON.stringify(inLostZones);
-    if (this.#known?.view !== view || this.#known.away !== away) {
+    const key = JSON.stringify([needed, inLostZones]);
+    if (this.#known?.view !== view || this.#known.key !== key) {
       const each = inLostZones.map((name) => ({ members: [name], needed: 1 }));
-      this.#known = { view, away, quorums: [{ members: this.#others, needed: this.needed }, ...each] };
+      this.#known = { view, key, quorums: [{ members: this.#others, needed }, ...each] };
     }
     return this.#known.quorums;
   }
@@ -103,9 +112,12 @@ export class Lease implements Holder {
    */
   #extend(): void {
     const nowMs = this.#context.clock.now();
-    const lengthMs = this.needed === 0 ? BLOCKED_MS : QUORUM_LEASE_MS;
-    if (this.#isHeld && nowMs >= this.#untilMs) this.onLapse?.(this.#untilMs - lengthMs);
-    this.#untilMs = Math.max(this.#untilMs, (this.needed === 0 ? nowMs : this.#confirmedMs) + lengthMs);
+    const { needed } = this;
+    if (this.#isHeld && nowMs >= this.#untilMs) this.onLapse?.(this.#untilMs - lengthOf(this.#extendedWith));
+    // When a join makes confirmations necessary, the first ones need time to arrive.
+    const isUnconfirmed = needed === 0 || (this.#isHeld && nowMs < this.#untilMs && this.#extendedWith === 0);
+    this.#untilMs = Math.max(this.#untilMs, (isUnconfirmed ? nowMs : this.#confirmedMs) + lengthOf(needed));
+    this.#extendedWith = needed;
     this.#isHeld = nowMs < this.#untilMs;
   }
 

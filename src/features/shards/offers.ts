@@ -8,7 +8,7 @@ import { isSameStorage } from './storage.ts';
 
 /** What the class Offers needs from the shard host that owns it. */
 export interface OfferPort {
-  readonly hasLease: boolean;
+  hasLease(): boolean;
   mayServe(): boolean;
 }
 
@@ -88,7 +88,7 @@ export class Offers {
   async #reconcile(own: Copy, offered: Rival, state: Uint8Array | undefined): Promise<boolean> {
     const copies = this.#copies;
     const { id, epoch, lineage, isSuspended } = own;
-    const choice = choose({ epoch, lineage, isDoubt: isSuspended }, offered, this.#port.hasLease);
+    const choice = choose({ epoch, lineage, isDoubt: isSuspended }, offered, this.#port.hasLease());
     const { keepsOwn } = choice;
     // Special case: the older copy (the original) has answered no call, but the newer copy has. The original then
     // loses, although it may hold state. Treat this as a conflict if there is a `merge` callback or the shard is a

@@ -35,7 +35,8 @@ const NO_SPARE_MS = 30_000;
 export interface HostSettings {
   /** The number of shards, or the constant SINGLETON for a singleton. */
   readonly count: number;
-  readonly quorum: number;
+  /** 'half' follows the number of hosts, which includes the silent ones. */
+  readonly quorum: number | 'half';
   readonly takeoverMs: number;
   readonly minUptimeMs: number;
   readonly callbacks: Callbacks;
@@ -58,7 +59,7 @@ export class ShardHost {
   readonly standby: Standby;
   /** Callbacks into the actor runtime. Defined only when the shards hold actors. */
   readonly hooks: HostHooks | undefined;
-  readonly quorum: number;
+  readonly #quorum: HostSettings['quorum'];
   readonly #context: Context;
   readonly #store: HostHooks['store'];
   readonly #handoffs: Handoffs;
@@ -93,19 +94,25 @@ export class ShardHost {
         this.#changed.add(id);
         this.#wake();
       },
-      // Says whether another host may have taken over this host's shards while its lease is unconfirmed. With a quorum,
-      // that is always possible. Without one, even a short block of the event loop lets the lease lapse, so more is
-      // required: this is a job, the host was away for `takeoverMs`, and there is another host to take over.
+      // Says whether another host may have taken over this host's shards while its lease is unconfirmed. With a given
+      // quorum, that is always assumed. Otherwise more is required, because a short block of the event loop lets the
+      // lease lapse too: this is a job, the host was away for `takeoverMs`, and there is another host to take over.
       mayBeReplaced: () =>
-        !presence.isConfirmed && (quorum > 1 || (callbacks.isJob && presence.absenceMs >= takeoverMs && !this.isLast)),
+        !presence.isConfirmed &&
+        ((quorum !== 'half' && quorum > 1) || (callbacks.isJob && presence.absenceMs >= takeoverMs && !this.isLast)),
     });
-    const lease: Lease = new Lease(context, contacts, quorum, () => this.hasQuorum !== this.#hadQuorum && this.#wake());
+    const lease: Lease = new Lease(
+      context,
+      contacts,
+      () => this.quorum,
+      () => this.hasQuorum !== this.#hadQuorum && this.#wake(),
+    );
     const presence: Presence = new Presence(context, lease, (isInDoubt) => {
       if (isInDoubt) this.#suspendAll();
       this.#wake();
     });
     this.#context = context;
-    this.quorum = quorum;
+    this.#quorum = quorum;
     this.hooks = hooks;
     this.standby = new Standby(context, minUptimeMs);
     this.#store = hooks?.store;
@@ -113,7 +120,7 @@ export class ShardHost {
     this.#lease = lease;
     this.#presence = presence;
     this.claims = new Claims(context, copies, { takeoverMs, lease, presence, discovery, mayServe });
-    this.#offers = new Offers(context, copies, presence, { hasLease: quorum > 1, mayServe });
+    this.#offers = new Offers(context, copies, presence, { hasLease: () => this.quorum > 1, mayServe });
     this.#handoffs = new Handoffs(context, copies, presence, {
       wake: (isForAll) => this.#wake(isForAll),
       onHandedOver: (id, receiver) => {
@@ -129,6 +136,10 @@ export class ShardHost {
     hooks?.attach(this.#actorPort());
     // Check the store at once, so that the other hosts learn which store this host uses before it claims a shard.
     if (this.#store) context.after(0, () => this.#store?.check());
+  }
+
+  get quorum(): number {
+    return this.#quorum === 'half' ? Math.max(1, Math.ceil(this.#context.hosts.sizeWithSilent / 2)) : this.#quorum;
   }
 
   get isMismatched(): boolean {
@@ -447,7 +458,8 @@ export class ShardHost {
     const { isMismatched } = this;
     if (isMismatched && !this.#isMismatchReported) context.warn('HEARSAY_SHARD_COUNT', 'count', this.mismatch);
     else if (this.#hadQuorum && !hasQuorum && context.record.stage === STAGE.host) {
-      const message = `this host no longer reaches a quorum of ${this.quorum} hosts; it has stopped serving`;
+      const advice = this.#quorum === 'half' ? '. If the silent hosts are gone for good, prune or replace them' : '';
+      const message = `this host no longer reaches a quorum of ${this.quorum} hosts; it has stopped serving${advice}`;
       context.warn('HEARSAY_NO_QUORUM', 'quorum', message);
     }
     this.#isMismatchReported = isMismatched;

@@ -2,6 +2,8 @@ import type { Departure, HostList } from './host-list.ts';
 import { HostsView } from './hosts.ts';
 
 export const TAKEOVER_MS_DEFAULT = 1000;
+/** The default for state in memory, ms. A takeover loses it, so the wait must outlast a pause or a short partition. */
+export const STATEFUL_TAKEOVER_MS = 10_000;
 
 /** A snapshot of the silent hosts whose `takeoverMs` has not elapsed yet. They may return with their shards. */
 export class Takeover {

@@ -93,12 +93,15 @@ export interface ShardLoss {
 
 /** The options that singletons and shards have in common. */
 export interface SingletonOptions<S = unknown> {
-  /** A host that reaches fewer hosts than this, itself included, stops serving. Default 1. */
+  /**
+   * A host that reaches fewer hosts than this, itself included, stops serving. Default 1. For a singleton without
+   * `lose`, the default is half of the hosts, which include the silent ones.
+   */
   readonly quorum?: number | undefined;
   /**
    * How long the other hosts wait for a silent host to return before they take over its shards, ms. The time starts
    * when it is declared dead, and calls to its shards wait or fail meanwhile. After an observed crash there is no wait.
-   * At most 3,600,000. Default 1000.
+   * At most 3,600,000. Default 10,000 with `lose`, and otherwise 1000.
    */
   readonly takeoverMs?: number | undefined;
   /**

@@ -97,7 +97,8 @@ export class World {
       },
     };
     const cluster = this.sim.cluster(name);
-    const options = { quorum, ...usual, ...change(usual) };
+    // A short `takeoverMs` lets the faults of these tests lead to takeovers.
+    const options = { quorum, takeoverMs: 1000, ...usual, ...change(usual) };
     this.#handles.set(
       name,
       isSingleton ? cluster.singleton('w', options) : cluster.shards('w', { count: this.count, ...options }),

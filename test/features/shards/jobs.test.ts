@@ -1,5 +1,5 @@
 // Singletons that are jobs: their signal and their fencing token.
-import { expect, test } from 'vitest';
+import { describe, expect, test } from 'vitest';
 import { silentLogger } from '../../../src/cluster/events/logger.ts';
 import { Simulation } from '../../../src/lab/sim/simulation.ts';
 import { LONG } from '../../helpers/long.ts';
@@ -84,4 +84,94 @@ test("a job's timer on the node's clock waits during sim.pause()", async () => {
   sim.pause('n0', 4000);
   await sim.runAsync(3999);
   expect(rounds).toHaveLength(2);
+});
+
+describe('by default', () => {
+  /** Returns the hosts on which the singleton runs now, and all on which it has started. */
+  async function hosts(count, options = {}) {
+    const sim = new Simulation({ seed: 1, history: 0 });
+    const [running, starts, warnings] = [new Set(), [], []];
+    const add = (name) => {
+      const node = sim.addNode(name, { seeds: sim.up.map((one) => one.name) });
+      node.logger = { ...silentLogger, warn: ({ code }) => warnings.push(`${name} ${code}`) };
+      const gain = ({ signal }) => {
+        starts.push(running.size > 0 ? `${name} beside ${[...running]}` : name);
+        running.add(name);
+        signal.addEventListener('abort', () => running.delete(name));
+      };
+      sim.cluster(name).singleton('one', { ...options, gain });
+      return sim.runAsync(3000);
+    };
+    for (let i = 0; i < count; i++) await add(`n${i}`);
+    return { sim, add, running, starts, warnings };
+  }
+
+  // Guarantee shard-9
+  test.each([
+    [3, ['n0'], 'n1'],
+    [5, ['n0', 'n1'], 'n2'],
+  ])('of %i hosts, the minority %j stops before %s starts', async (count, minority, successor) => {
+    const { sim, running, starts, warnings } = await hosts(count);
+    const heal = sim.partition(minority);
+    await sim.runAsync(8000);
+    expect([[...running], warnings]).toEqual([[successor], expect.arrayContaining(['n0 HEARSAY_NO_QUORUM'])]);
+    heal();
+    await sim.runAsync(10_000);
+    expect(starts).toEqual(['n0', successor, 'n0']);
+  });
+
+  test('a minority stays stopped after the others have been silent for over an hour', LONG, async () => {
+    const { sim, starts } = await hosts(3);
+    sim.partition(['n0']);
+    await sim.runAsync(3_700_000);
+    expect(starts).toEqual(['n0', 'n1']);
+  });
+
+  test('one of two hosts takes over from the other', async () => {
+    const { sim, running } = await hosts(2);
+    sim.crash('n0');
+    await sim.runAsync(3000);
+    expect([...running]).toEqual(['n1']);
+  });
+
+  test('hosts that join, leave and crash restart nothing, down to the last one', async () => {
+    const { sim, starts, running } = await hosts(5);
+    await Promise.all(['n1', 'n2'].map((name) => sim.cluster(name).leave()));
+    for (const name of ['n3', 'n4']) {
+      await sim.runAsync(3000);
+      sim.crash(name, { closeSockets: true });
+    }
+    await sim.runAsync(5000);
+    expect([starts, [...running]]).toEqual([['n0'], ['n0']]);
+  });
+
+  test('silent hosts that are replaced one by one never add up to a majority', async () => {
+    const { sim, add, starts, running } = await hosts(2);
+    for (let i = 1; i < 6; i++) {
+      sim.crash(`n${i}`);
+      await sim.runAsync(3000);
+      await add(`n${i + 1}`);
+    }
+    expect([starts, [...running]]).toEqual([['n0'], ['n0']]);
+  });
+
+  test.each([
+    ['prunes them', ({ sim }) => sim.cluster('n0').admin.prune()],
+    ['gets a new host', ({ add }) => add('n3')],
+  ])('the last survivor of three silent hosts stops until it %s', async (_, cure) => {
+    const world = await hosts(3);
+    for (const name of ['n1', 'n2']) world.sim.crash(name);
+    await world.sim.runAsync(10_000);
+    expect([[...world.running], world.warnings]).toEqual([[], expect.arrayContaining(['n0 HEARSAY_NO_QUORUM'])]);
+    await cure(world);
+    await world.sim.runAsync(5000);
+    expect([...world.running]).toEqual(['n0']);
+  });
+
+  test.each([{ quorum: 1 }, { lose: () => '' }])('with %o, that survivor goes on', async (options) => {
+    const { sim, starts, running } = await hosts(3, options);
+    for (const name of ['n1', 'n2']) sim.crash(name);
+    await sim.runAsync(10_000);
+    expect([starts, [...running]]).toEqual([['n0'], ['n0']]);
+  });
 });

@@ -17,7 +17,7 @@ import { NAME_PATTERN, SHARD_NAMES_MAX } from '../../../features/shards/names.ts
 import { type AnswerScope, Nesting } from '../../../features/shards/nesting.ts';
 import type { HostMap } from '../../../features/shards/port.ts';
 import type { ShardHost } from '../../../features/shards/shard-host.ts';
-import { TAKEOVER_MS_DEFAULT } from '../../../features/shards/takeover.ts';
+import { STATEFUL_TAKEOVER_MS, TAKEOVER_MS_DEFAULT } from '../../../features/shards/takeover.ts';
 import type { CallInterceptor, ShardStats, ShardsStatus } from '../../../features/shards/types.ts';
 import { stopped } from '../../bridge/abort.ts';
 import { functionArgument, msArgument, optionsArgument } from '../../input/arguments.ts';
@@ -65,6 +65,8 @@ type Warn = (code: WarningCode, fields: object, message: string) => void;
 
 /** Manages the shards and singletons of a Cluster. Their machinery is created only when the first one is opened. */
 export class ClusterShards {
+  /** Has a handover awaited before the process ends. A simulated member has no process. */
+  beforeExit: ((handover: () => Promise<unknown>) => () => void) | undefined;
   readonly #cluster: ShardsCluster;
   readonly #links: MemberCalls;
   readonly #clock: Clock;
@@ -78,6 +80,9 @@ export class ClusterShards {
    */
   #lostBeforeDrain: number | undefined;
   #groups: Groups | undefined;
+  /** The hosts whose state is only in memory. */
+  readonly #stateful: ShardHost[] = [];
+  #forgetExit: (() => void) | undefined;
 
   constructor(cluster: ShardsCluster, links: MemberCalls, clock: Clock, warn: Warn, groupsClass: () => typeof Groups) {
     this.#groupsClass = groupsClass;
@@ -165,6 +170,7 @@ export class ClusterShards {
   }
 
   stop(): void {
+    this.#forgetExit?.();
     this.#groups?.stop();
   }
 
@@ -185,17 +191,17 @@ export class ClusterShards {
   }
 
   #open(name: unknown, count: number, options: Readonly<Record<string, unknown>>): Shards | Singleton {
-    const { quorum = 1, takeoverMs: takeover, minUptimeMs: minUptime, ...callbacks } = options;
-    const takeoverMs = msArgument('takeoverMs', takeover, TAKEOVER_MS_DEFAULT);
+    const { quorum, takeoverMs: takeover, minUptimeMs: minUptime, ...callbacks } = options;
+    const { gain, answer, lose, merge, onLoss } = callbacks;
+    const takeoverMs = msArgument('takeoverMs', takeover, lose ? STATEFUL_TAKEOVER_MS : TAKEOVER_MS_DEFAULT);
     const minUptimeMs = msArgument('minUptimeMs', minUptime, 0);
     if (takeoverMs > TAKEOVER_MS_MAX)
       throw invalidArgument(invalidValue('takeoverMs', takeoverMs, `at most ${TAKEOVER_MS_MAX} ms`));
     if (typeof name !== 'string' || !NAME_PATTERN.test(name))
       throw invalidArgument(invalidValue('name', name, '1 to 128 letters, digits or characters of "_.:/-"'));
-    if (!isIntegerWithin(quorum, 1, QUORUM_MAX))
+    if (quorum !== undefined && !isIntegerWithin(quorum, 1, QUORUM_MAX))
       throw invalidArgument(invalidValue('quorum', quorum, `a whole number from 1 to ${QUORUM_MAX}`));
     for (const [field, callback] of Object.entries(callbacks)) functionArgument(field, callback);
-    const { gain, answer, lose, merge, onLoss } = callbacks;
     if (!lose && (merge || onLoss))
       throw invalidArgument('lose: expected a function, because `merge` and `onLoss` get what it returns');
     if (!gain && (answer || lose))
@@ -209,12 +215,29 @@ export class ClusterShards {
       throw invalidArgument(`name: ${SHARD_NAMES_MAX} names are open already`);
     const group = this.#all().open(name);
     if (gain && group.host) throw invalidArgument(`gain: this member is a host of ${JSON.stringify(name)} already`);
-    const isJob = count === SINGLETON && !answer && !lose;
-    if (gain)
-      group.becomeHost({ count, quorum, takeoverMs, minUptimeMs, callbacks: { ...callbacks, isJob } as Callbacks });
+    if (gain) {
+      const isStateless = count === SINGLETON && !lose;
+      const host = group.becomeHost({
+        count,
+        quorum: quorum ?? (isStateless ? 'half' : 1),
+        takeoverMs,
+        minUptimeMs,
+        callbacks: { ...callbacks, isJob: isStateless && !answer } as Callbacks,
+      });
+      if (lose) this.#keepState(host);
+    }
     const opened = known ?? (count === SINGLETON ? new Singleton(group) : new Shards(group, count));
     this.#opened.set(name, opened);
     return opened;
+  }
+
+  #keepState(host: ShardHost): void {
+    this.#stateful.push(host);
+    this.#forgetExit ??= this.beforeExit?.(async () => {
+      await Promise.all(this.#stateful.map((one) => one.drain(undefined)));
+      // Otherwise a call that is on its way here would have an unknown outcome.
+      await this.#links.goodbye(0);
+    });
   }
 
   #isInLostZone(member: Member): boolean {
