@@ -6,6 +6,7 @@ export class Folder {
 
 export interface Program {
   readonly output: string;
+  readonly endingSignal: NodeJS.Signals | null;
   until(text: string | RegExp, timeoutMs?: number): Promise<void>;
   ended(): Promise<number | null>;
   signal(name: NodeJS.Signals): void;

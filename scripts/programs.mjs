@@ -87,6 +87,11 @@ class Program {
     return this.#closed;
   }
 
+  /** The signal that has ended the program, or null. */
+  get endingSignal() {
+    return this.#child.signalCode;
+  }
+
   signal(name) {
     this.#child.kill(name);
   }

@@ -13,6 +13,7 @@ import type { Registry, RegistryOptions } from '../features/registry/registry.ts
 import type { Services, ServicesOf } from '../features/registry/types.ts';
 import type { CallInterceptor, FencedOptions, ShardsOptions } from '../features/shards/types.ts';
 import type { Combine, Combined, CombineOptions } from './api/calls/combined.ts';
+import type { JobWorkers } from './api/calls/job-workers.ts';
 import { distancesTo, type NearestOptions, nearestArguments, roundTripOf } from './api/calls/nearest.ts';
 import { chooseOwners, type OwnersOptions } from './api/calls/owners.ts';
 import type { Answers, QuestionHandler } from './api/calls/requests.ts';
@@ -31,6 +32,7 @@ import {
   type ZoneInfo,
   zonesOf,
 } from './api/operations/zones.ts';
+import type { ClusterWork } from './api/shutdown/cluster-work.ts';
 import { watchServers } from './api/shutdown/entry.ts';
 import { lateCall } from './api/shutdown/late-calls.ts';
 import { type EndingNode, leave, shutDown } from './api/shutdown/shutdown.ts';
@@ -76,6 +78,7 @@ import { MemberSnapshot } from './members/member-snapshot.ts';
 import type { ClusterOptions, ClusterSettings } from './options.ts';
 import { ClusterParts } from './parts.ts';
 import type { Seeds } from './seeds/lookup.ts';
+import { beforeExit } from './start/exit-guard.ts';
 import { noteStart } from './start/repeated-start.ts';
 import { startRuntime, withFreeName } from './start/start-runtime.ts';
 
@@ -113,9 +116,11 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
   }
 
   /** @internal Creates a Cluster around an engine that the simulator (hearsay/sim) drives. */
-  static [ATTACH]({ settings, clock, openBridge, openMaps, largeParts, logger = silentLogger }: Attachment): Cluster {
+  static [ATTACH](attachment: Attachment): Cluster {
+    const { settings, clock, lastingClock, openBridge, openMaps, largeParts, logger = silentLogger } = attachment;
     const cluster = new Cluster(settings, logger, clock);
     const parts = cluster.#parts;
+    parts.lastingClock = lastingClock;
     parts.openMaps = openMaps;
     parts.largeParts = largeParts;
     parts.bridge = openBridge(parts.sink());
@@ -167,6 +172,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
       cluster.stop().then(() => Promise.reject(error)),
     );
     parts.largeParts = largeParts;
+    parts.shards.beforeExit = beforeExit;
     parts.openMaps = () =>
       new MapPort(parts.requireBridge(), Math.floor(Math.random() * 2 ** 32), parts.clock, parts.warn);
     cluster.#snapshot = new MemberSnapshot(cluster.name, () => cluster.#parts.bridge?.afterWork?.());
@@ -533,12 +539,13 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
   }
 
   /**
-   * Leaves on purpose: the others see 'leave' instead of 'dead'. Finishes its listeners, drains its shards, waits until
-   * the update is sent (or the timeout), then stops. `await using` does the same. A second call waits for the first.
+   * Leaves on purpose: the others see 'leave' instead of 'dead'. Finishes its listeners and jobs, drains its shards,
+   * waits until the update is sent (or the timeout), then stops. `await using` does the same. A second call waits for
+   * the first.
    */
   async leave(options: LeaveOptions = {}): Promise<void> {
     const { timeoutMs, lingerMs, rejectOnLoss } = leaveArguments(options);
-    await this.#parts.running.awaitEnd(this.#leave(timeoutMs, lingerMs, timeoutMs / 2 || Number.POSITIVE_INFINITY));
+    await this.#parts.running.awaitEnd(this.#leave(timeoutMs, lingerMs));
     if (rejectOnLoss) this.#parts.shards.assertNoLoss();
   }
 
@@ -550,20 +557,25 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
     return () => void this.#beforeLeave.delete(send);
   }
 
-  #leave(timeoutMs: number, lingerMs: number, workMs: number): Promise<void> {
+  /** @internal */
+  get jobWorkers(): JobWorkers {
+    return this.#parts.workers;
+  }
+
+  #leave(timeoutMs: number, lingerMs: number, work?: ClusterWork): Promise<void> {
     if (this.#parts.stopping) return this.#parts.stopping;
     for (const send of this.#beforeLeave) send();
     this.#beginEnd();
-    this.#leaving ??= leave(this.#ending, timeoutMs, lingerMs, workMs);
+    this.#leaving ??= leave(this.#ending, timeoutMs, lingerMs, work);
     return this.#leaving;
   }
 
   /**
-   * The graceful end of a process, for SIGTERM: drains this node, closes the program's servers, then leaves
-   * (docs/shutdown.md). A second call waits for the first.
+   * The graceful end of a process, for SIGTERM: drains this node and the program's servers, leaves, and then closes
+   * the rest (docs/shutdown.md). A second call waits for the first.
    */
   async shutdown(options: ShutdownOptions = {}): Promise<void> {
-    this.#shutdown ??= shutDown(this.#ending, shutdownArguments(options));
+    this.#shutdown ??= shutDown(this.#ending, shutdownArguments(options, this));
     this.#beginEnd();
     await this.#parts.running.awaitEnd(this.#shutdown);
   }
@@ -575,7 +587,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
    * function that undoes it. Throws ERR_ARGUMENT_INVALID, also in a worker thread, which gets no signals.
    */
   shutdownOnSignals(options: ShutdownOptions = {}): () => void {
-    watchServers(shutdownArguments(options).closables);
+    watchServers(shutdownArguments(options, this).closables);
     return exitOnSignals(this, () => this.shutdown(options));
   }
 
@@ -612,19 +624,21 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
     const parts = this.#parts;
     return {
       ...parts.layers,
+      cluster: this,
       clock: parts.clock,
+      lastingClock: parts.lastingClock,
       shards: parts.shards,
       pubSub: parts.pubSub,
       leavers: parts.leavers,
       running: parts.running,
-      requests: parts.requests,
+      workers: parts.workers,
       calls: parts.calls,
       sendQueue: parts.sendQueue,
       instances: () => parts.registry?.own ?? [],
       maps: () => parts.maps,
       isStopped: () => this.isStopped,
       announceLeave: (timeoutMs) => parts.call('leave', timeoutMs),
-      leave: (workMs) => this.#leave(LEAVE_MS, 0, workMs),
+      leave: (work) => this.#leave(LEAVE_MS, 0, work),
       stop: () => this.stop(),
       warn: parts.warn,
     };

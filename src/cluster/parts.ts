@@ -1,10 +1,11 @@
 import { SERVICE } from '../core/calls/request.ts';
 import type { GossipEvent } from '../core/protocol/base/types.ts';
-import type { Clock } from '../core/util/clock.ts';
+import type { Clock, Timers } from '../core/util/clock.ts';
 import { STATUS } from '../core/wire/constants.ts';
 import type { Registry, RegistryOptions } from '../features/registry/registry.ts';
 import { NOTICE } from '../features/topics/wire.ts';
 import { ClusterShards, type ShardsCluster } from './api/calls/cluster-shards.ts';
+import { JobWorkers } from './api/calls/job-workers.ts';
 import { LeafRequestHandler, type RequestTarget } from './api/calls/leaf-request-handler.ts';
 import { Leavers } from './api/calls/leavers.ts';
 import { MemberCalls } from './api/calls/member-calls.ts';
@@ -59,6 +60,7 @@ export class ClusterParts {
   readonly settings: ClusterSettings;
   readonly logger: Logger;
   readonly clock: Clock;
+  lastingClock: Timers;
   /** This and the next two are set before a program gets the cluster. */
   bridge: Bridge | undefined;
   openMaps!: () => MapPort;
@@ -81,6 +83,7 @@ export class ClusterParts {
   readonly warnOfFailure = failureWarner((message) => this.warn('HEARSAY_SHUTDOWN', {}, message));
   readonly layers = layerCallerOf((name, ...args) => this.call(name, ...args));
   readonly running = new RunningCalls();
+  readonly workers = new JobWorkers();
   readonly calls: MemberCalls;
   readonly shards: ClusterShards;
   readonly requests: Requests;
@@ -105,6 +108,7 @@ export class ClusterParts {
     this.settings = settings;
     this.logger = logger;
     this.clock = clock;
+    this.lastingClock = clock;
     this.#leafRequests = new LeafRequestHandler(cluster, () => this.pubSub.feeds);
     this.calls = new MemberCalls({
       clock,
@@ -122,7 +126,6 @@ export class ClusterParts {
     this.requests = new Requests(this.layers, this.calls, clock, this.running);
     this.leavers = new Leavers({
       clock,
-      self: () => cluster.name,
       member: (name) => cluster.member(name),
       notifyAll: () => this.pubSub.notify(this.pubSub.members(), Uint8Array.of(NOTICE.leaving)),
       afterPublished: (run) => this.#slices.defer([], run, PUBLISH_LANE),

@@ -12,17 +12,13 @@ import { jobs } from 'hearsay/jobs';
 const cluster = await Cluster.start({ name: process.argv[2], bind: '127.0.0.1:0', seeds: [process.argv[3]], profile: 'lan' });
 const held = [];
 cluster.answer(() => held.splice(0).map((release) => release()).length, { topic: 'release' });
-const worker = jobs(cluster, 'q').work(async ({ key, isHeld }, { id, attempt }) => {
+jobs(cluster, 'q').work(async ({ key, isHeld }, { id, attempt }) => {
   console.log('ran', key, attempt, id);
   await new Promise((resolve) => (isHeld ? held.push(resolve) : setImmediate(resolve)));
   return { key, attempt, id, worker: cluster.name };
 }, { concurrency: 2 });
-const close = () => {
-  const closed = worker.close();
-  console.log('closing');
-  return closed;
-};
-cluster.shutdownOnSignals({ close, timeoutMs: 100_000 });
+cluster.shutdownOnSignals();
+process.on('SIGTERM', () => setImmediate(console.log, 'closing'));
 console.log('ready');
 `;
 

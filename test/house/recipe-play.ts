@@ -38,7 +38,7 @@ export async function play(fault: string, options: object, open, step, victim = 
       sim.addNode(`new-${name}`);
       await during(sim.cluster(`new-${name}`).join([name]));
       await during(start(`new-${name}`));
-      const close = [() => running.get(name)?.close?.(), () => running.delete(name)];
+      const close = [() => running.get(name)?.close?.(), () => running.delete(name), sim.cluster(name)];
       await during(sim.cluster(name).shutdown({ close }));
     }
   } else if (fault === 'a pause') {

@@ -1,4 +1,4 @@
-import type { Clock } from '../../core/util/clock.ts';
+import type { Clock, Timers } from '../../core/util/clock.ts';
 import type * as LargeParts from '../api/large-parts.ts';
 import type { MapPort } from '../api/maps/map-port.ts';
 import type { Logger } from '../events/logger.ts';
@@ -9,6 +9,8 @@ import type { Bridge, RuntimeSink } from './bridge.ts';
 export interface Attachment {
   readonly settings: ClusterSettings;
   readonly clock: Clock;
+  /** `clock` stops with the node, and this one times the entries of a shutdown, which may follow that. */
+  readonly lastingClock: Timers;
   readonly logger?: Logger | undefined;
   readonly openBridge: (sink: RuntimeSink) => Bridge;
   readonly openMaps: () => MapPort;

@@ -361,7 +361,9 @@ export class Leaf extends EventEmitter<LeafEventMap> implements AsyncDisposable 
     calls.beginEnd(this.#warnOfFailure);
     this.#subscriber.stop();
     if (index.size > 0 && !(await within(systemClock(false), LISTENERS_MS, calls.running.finished())))
-      this.#warnOfEnd(`this leaf stops before these have finished: ${calls.running.giveUp().join(', ')}`);
+      this.#warnOfEnd(
+        `this leaf stops before these have finished: ${calls.running.giveUp(calls.running.begun).join(', ')}`,
+      );
     if (this.#publisher.settled) await this.#publisher.drain();
     this.#engine.leave();
     await this.stop();

@@ -14,3 +14,6 @@ export interface Clock {
   /** Returns `promise` unchanged. In a simulation, it also keeps virtual time advancing until the promise settles. */
   during<T>(promise: Promise<T>): Promise<T>;
 }
+
+/** What a wait with a deadline needs of a clock. */
+export type Timers = Pick<Clock, 'now' | 'after' | 'during'>;

@@ -1,4 +1,4 @@
-import type { Clock } from './clock.ts';
+import type { Clock, Timers } from './clock.ts';
 
 /** The part of a deadline that is left when a blocked or paused thread runs again, ms. */
 const READ_MS = 500;
@@ -29,7 +29,7 @@ export function resultWithin<T>(
 }
 
 /** Resolves with true when `work` has finished, or with false after `limitMs` (0 = no limit). Rejects if `work` does. */
-export function within(clock: Clock, limitMs: number, work: Promise<unknown>): Promise<boolean> {
+export function within(clock: Timers, limitMs: number, work: Promise<unknown>): Promise<boolean> {
   const finished = work.then(() => true);
   return clock.during(resultWithin(clock, limitMs, finished, false));
 }

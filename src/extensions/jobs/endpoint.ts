@@ -39,7 +39,9 @@ export class Endpoint {
     const worker = new Worker(channel, handler, concurrency);
     this.#lastWorker = worker;
     this.#here.greetAll();
-    return { close: () => worker.close() };
+    const handle: JobWorker = { close: () => worker.close().then(forget) };
+    const forget = channel.cluster.jobWorkers.add(handle, () => worker.retire());
+    return handle;
   }
 
   /** Both sides greet, because either may learn of the other before its program has called jobs(). */

@@ -40,7 +40,7 @@ export interface SubmitOptions {
   readonly signal?: AbortSignal | undefined;
 }
 
-/** A worker. List it in the option `close` of shutdownOnSignals(), before what its handler uses. */
+/** A worker. A shutdown and leave() close it themselves. */
 export interface JobWorker {
   /** Takes no further job. Resolves when the running jobs have finished and their results are sent. */
   close(): Promise<void>;

@@ -24,6 +24,8 @@ export class Worker {
   #running = 0;
   #offered = 0;
   #isTicking = false;
+  /** Set by retire(), with the number of the jobs that ran then and have not finished. */
+  #retired: { readonly finished: Promise<void>; readonly resolve: () => void; running: number } | undefined;
   #closed: Promise<void> | undefined;
   #onClosed: (() => void) | undefined;
 
@@ -31,6 +33,20 @@ export class Worker {
     this.#channel = channel;
     this.#handler = handler;
     this.#concurrency = concurrency;
+  }
+
+  /**
+   * Takes no further job of other members. The requests and jobs that still run at this member may need this worker, so
+   * it takes theirs until close(). Resolves when the jobs that run now have finished.
+   */
+  retire(): Promise<void> {
+    if (!this.#retired) {
+      let resolve!: () => void;
+      const finished = new Promise<void>((done) => (resolve = done));
+      this.#retired = { finished, resolve, running: this.#running };
+      if (this.#running === 0) resolve();
+    }
+    return this.#retired.finished;
   }
 
   close(): Promise<void> {
@@ -53,7 +69,7 @@ export class Worker {
     }
     // Jobs that come after their offer has expired may still find free slots. A handler may call close().
     session.taken = 0;
-    for (const job of poll.jobs) if (this.#freeSlots > 0) this.#start(session, job);
+    for (const job of poll.jobs) if (this.#freeSlots > 0 && this.#serves(session)) this.#start(session, job);
     session.isDue = session.taken < poll.jobs.length || poll.aborts.length > 0;
     this.#planReports();
     return report;
@@ -69,6 +85,10 @@ export class Worker {
 
   get #freeSlots(): number {
     return this.#closed ? 0 : this.#concurrency - this.#running - this.#offered;
+  }
+
+  #serves({ member }: Session): boolean {
+    return !this.#retired || member === this.#channel.cluster.name;
   }
 
   /** Only a first poll opens a session. A later one belongs to a worker that this member had before. */
@@ -106,8 +126,10 @@ export class Worker {
     session.taken++;
     this.#running++;
     assert(this.#running + this.#offered <= this.#concurrency, 'a job runs in a free slot');
+    const isEarly = !this.#retired;
     void outcomeOf(this.#handler, serial, job, run).then((result) => {
       this.#running--;
+      if (isEarly && this.#retired && --this.#retired.running === 0) this.#retired.resolve();
       session.addResult(serial, result);
       this.#planReports();
     });
@@ -125,7 +147,7 @@ export class Worker {
   /** Deals the free slots out one at a time. Senders with waiting jobs come before those that may submit another. */
   #offerSlots(): void {
     for (const isWaiting of [true, false]) {
-      let takers = [...this.#sessions.values()];
+      let takers = [...this.#sessions.values()].filter((one) => this.#serves(one));
       while (takers.length > 0 && this.#freeSlots > 0) {
         takers = takers.filter((one) => one.offer < Math.min(one.demand, isWaiting ? one.want : BATCH_MAX));
         for (const session of takers) if (this.#freeSlots > 0) this.#offerSlot(session);

@@ -25,7 +25,7 @@ import { NETWORK_DEFAULTS, Network, partition, type Rule } from './network/netwo
 import { PacketCourier } from './network/packet-courier.ts';
 import { StreamCourier } from './network/streams.ts';
 import { EngineMaker } from './node/engine-maker.ts';
-import { blockProgram, clockOf, type NodeEnvironment } from './node/node-environment.ts';
+import { blockProgram, clockOf, lastingClock, type NodeEnvironment } from './node/node-environment.ts';
 import { openCluster } from './node/sim-bridge.ts';
 import { type SimLeaf, SimLeaves } from './node/sim-leaf.ts';
 import { SimMaps } from './node/sim-maps.ts';
@@ -454,14 +454,19 @@ export class Simulation {
 
   #environment(node: SimNode): NodeEnvironment {
     const { driver } = node;
+    let hasStopped = false;
     return {
       clock: clockOf(node, this.#timeline, this.#flow),
+      lastingClock: lastingClock(node, () => hasStopped, this.#timeline, this.#flow),
       turn: (step) => driver.turn(step),
       addressOf: (name) => this.nodes.get(name)?.address,
       isBlocked: (name) => this.nodes.get(name)?.backlog !== undefined,
       hasProgram: (name) => !this.nodes.get(name)?.isUp || this.node(name).link !== undefined,
       onInput: () => this.#flow.onInput(),
-      stop: () => this.crash(node.name),
+      stop: () => {
+        hasStopped = true;
+        this.crash(node.name);
+      },
     };
   }
 

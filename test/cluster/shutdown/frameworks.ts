@@ -4,7 +4,7 @@ import { text } from 'node:stream/consumers';
 import { slowHead } from './connections.ts';
 import { clean, host, type Row } from './scene.ts';
 import { readStream } from './streams.ts';
-import { callOnlyHost, ONLY_HOST, QUERYING_LISTENER, withoutLateListeners } from './work.ts';
+import { callOnlyHost, ONLY_HOST, QUERYING_LISTENER, underTraffic } from './work.ts';
 
 /** Each serves `handle(request, response)`, and ends the pool in its own way. */
 const APPS = {
@@ -67,7 +67,7 @@ export const FRAMEWORK_ROWS: Row[] = [
       program: `${OK} ${QUERYING_LISTENER} ${app}`,
       async observe(scene) {
         const { done } = await scene.busyClients();
-        return Promise.all([done, withoutLateListeners(scene)]);
+        return Promise.all([done, underTraffic(scene)]);
       },
       expected: [['ok'], ENDED],
     },
@@ -210,7 +210,7 @@ export const FRAMEWORK_ROWS: Row[] = [
       other.on('count', (ack) => ack(0));
       const heard = once(other, 'offline');
       io.on('connection', (socket) => socket.on('disconnect', () => io.${request}.then(() => io.serverSideEmit('offline'))));
-      cluster.shutdownOnSignals({ close: [io, () => heard.then(() => log('heard'))] });`,
+      cluster.shutdownOnSignals({ close: [io, () => heard.then(() => log('heard')), cluster] });`,
     observe: (scene) => socketIo(scene, 'websocket').then(() => scene.ending()),
     expected: clean('heard'),
   })),

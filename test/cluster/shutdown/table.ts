@@ -2,12 +2,14 @@
 // adds the rows of frameworks.ts, and runs all on each version of Node. Deadlines are tested in test/lab/sim/shutdown.test.ts.
 import { test } from 'vitest';
 import { CONNECTION_ROWS } from './connections.ts';
+import { HOST_ROWS } from './hosts.ts';
+import { JOB_ROWS } from './jobs.ts';
 import { type Row, Scene } from './scene.ts';
 import { SIGNAL_ROWS } from './signals.ts';
 import { STREAM_ROWS } from './streams.ts';
 import { WORK_ROWS } from './work.ts';
 
-export const ROWS = [...STREAM_ROWS, ...CONNECTION_ROWS, ...WORK_ROWS, ...SIGNAL_ROWS];
+export const ROWS = [...JOB_ROWS, ...STREAM_ROWS, ...CONNECTION_ROWS, ...WORK_ROWS, ...SIGNAL_ROWS, ...HOST_ROWS];
 
 /** `packages` is the folder from which the programs load theirs. */
 export function testRows(rows: readonly Row[], node: string, packages: string): void {

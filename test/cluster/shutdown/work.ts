@@ -3,8 +3,6 @@ import { expect } from 'vitest';
 import { clean, type Row } from './scene.ts';
 
 const STOPPED = /^(warning|hearsay): .* has failed during the end of this node: the cluster was stopped/;
-const LATE_LISTENER =
-  'warning: the listener of "jobs" has failed during the end of this node: Error: the pool has ended';
 
 /** Publishes 100 messages a second, and ends the program once a listener is busy. */
 export async function underTraffic(scene) {
@@ -13,18 +11,7 @@ export async function underTraffic(scene) {
   return scene.ending();
 }
 
-/** It says when a call fails that has begun before the signal. */
-export const QUERYING_LISTENER = `
-  const unsubscribe = cluster.subscribe('jobs', async () => {
-    const isEarly = cluster.isReady;
-    await (log('busy'), pool.query(200)).catch((error) => Promise.reject(isEarly ? new Error('cut off') : error));
-  });`;
-
-/** Like underTraffic(), without the warning of the calls that have begun too late for the pool. */
-export async function withoutLateListeners(scene) {
-  const { lines, ...ending } = await underTraffic(scene);
-  return { ...ending, lines: lines.filter((line) => line !== LATE_LISTENER) };
-}
+export const QUERYING_LISTENER = "cluster.subscribe('jobs', async () => (log('busy'), pool.query(200)));";
 
 /** The only host saves its shards with the pool. `/` calls a shard well after the signal. */
 export const ONLY_HOST = `
@@ -56,27 +43,40 @@ async function publishAndEnd(scene, count = 1) {
 }
 
 export const WORK_ROWS: Row[] = [
-  ...['[server, pool.end]', "server.on('close', pool.end)"].map((close) => ({
-    name: `listeners finish after the server and before the pool, and only later ones fail: ${close}`,
+  // Guarantee shutdown-2
+  ...['[server, pool.end]', "server.on('close', pool.end)", 'pool.end'].map((close) => ({
+    name: `all listeners finish before the pool ends: ${close}`,
     program: `const server = await listen(http.createServer()); ${QUERYING_LISTENER} cluster.shutdownOnSignals({ close: ${close} });`,
-    observe: withoutLateListeners,
+    observe: underTraffic,
     expected: clean('pool ended'),
   })),
   {
-    name: 'no listener fails that an entry before the server has unsubscribed',
-    program: `const server = await listen(http.createServer()); ${QUERYING_LISTENER} cluster.shutdownOnSignals({ close: [unsubscribe, server, pool.end] });`,
+    name: 'a file has every message that was delivered, and no write follows its end',
+    program: `
+      const fs = await import('node:fs');
+      const file = fs.createWriteStream('messages');
+      let count = 0;
+      cluster.subscribe('jobs', () => void (log('busy'), count++, file.write('x')));
+      const compare = async () => (await sleep(100), log(fs.statSync('messages').size - count));
+      cluster.shutdownOnSignals({ close: [() => once(file.end(), 'close'), compare] });`,
     observe: underTraffic,
-    expected: clean('pool ended'),
+    expected: clean('0'),
+  },
+  {
+    name: 'an entry that uses the cluster is refused unless the cluster follows it in the list',
+    program: "cluster.shutdownOnSignals({ close: () => cluster.publish('bye', '').catch(({ code }) => log(code)) });",
+    observe: (scene) => scene.ending(),
+    expected: clean('ERR_CLUSTER_STOPPED'),
   },
   ...['server', '() => new Promise((resolve) => server.close(resolve))'].map((entry) => ({
-    name: `a running request gets messages, and a later entry publishes: ${entry}`,
+    name: `a running request gets messages, and an entry before the cluster publishes: ${entry}`,
     program: `
       const server = await listen(http.createServer(async (_, response) => {
         await (log('busy'), signalled.then(() => sleep(500)));
         cluster.subscribe('jobs', () => response.writableEnded || response.end('message'));
       }));
       cluster.subscribe('other', () => {});
-      cluster.shutdownOnSignals({ close: [${entry}, () => cluster.publish('bye', '')] });`,
+      cluster.shutdownOnSignals({ close: [${entry}, () => cluster.publish('bye', ''), cluster] });`,
     async observe(scene) {
       const bye = new Promise((resolve) => scene.witness.subscribe('bye', ({ from }) => resolve(from)));
       await scene.witness.subscribed();
@@ -110,13 +110,16 @@ export const WORK_ROWS: Row[] = [
     program: `
       let last = signalled;
       cluster.subscribe('jobs', () => {
-        const job = last.then(() => pool.query(300));
+        const job = last.then(() => pool.query(30)).then(() => Promise.reject(new Error('no row')));
         last = job.catch(() => {});
         return log('busy'), job;
       });
       cluster.shutdownOnSignals({ close: pool.end });`,
     observe: (scene) => publishAndEnd(scene, 10),
-    expected: clean('pool ended', LATE_LISTENER),
+    expected: clean(
+      'warning: the listener of "jobs" has failed during the end of this node: Error: no row',
+      'pool ended',
+    ),
   },
   {
     name: 'the results of listeners are collected',
@@ -131,11 +134,11 @@ export const WORK_ROWS: Row[] = [
     expected: clean('undefined'),
   },
   ...['[server, pool.end]', 'pool.end'].map((close) => ({
-    name: `\`timeoutMs\` covers a listener that needs 4 s: ${close}`,
+    name: `a listener that needs 4 s finishes: ${close}`,
     program: `
       const server = await listen(http.createServer());
       cluster.subscribe('jobs', async () => (log('busy'), await signalled, log(await pool.query(4000))));
-      cluster.shutdownOnSignals({ close: ${close}, timeoutMs: 60_000 });`,
+      cluster.shutdownOnSignals({ close: ${close} });`,
     observe: publishAndEnd,
     expected: clean('row', 'pool ended'),
   })),
@@ -162,7 +165,8 @@ export const WORK_ROWS: Row[] = [
   },
   {
     name: 'an answer() handler that hangs is named, and does not block the exit',
-    program: "cluster.answer(() => new Promise(() => log('busy')), { topic: 'q' }); cluster.shutdownOnSignals();",
+    program:
+      "cluster.answer(() => new Promise(() => log('busy')), { topic: 'q' }); cluster.shutdownOnSignals({ timeoutMs: 2500 });",
     observe: askAndEnd,
     expected: [
       [],

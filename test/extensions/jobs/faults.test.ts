@@ -168,15 +168,18 @@ test.each([0, 1, 2, 3, 4, 5])('a worker is replaced %i ms into a burst, and no j
   expect(runs.slice(1).map(({ key }) => key)).toEqual(upTo(30));
 });
 
-test('a worker that leaves without close() costs its job an attempt', async () => {
+test.each([
+  [2000, [1]],
+  [20_000, [1, 2]],
+])('leave() closes a worker, whose job of %i ms has the attempts %j', async (ms, attempts) => {
   const { sim, runs, work, submit, outcomes, untilRuns } = startWorld(['s', 'a', 'b']);
   work('a');
-  const call = submit('s', 'job', 20_000);
+  const call = submit('s', 'job', ms);
   await untilRuns(1);
   work('b');
-  await sim.untilAsync(sim.cluster('a').leave(), 2500);
+  await sim.untilAsync(sim.cluster('a').leave(), 5000);
   expect(await outcomes([call])).toEqual(['job']);
-  expect(runs.map(({ attempt }) => attempt)).toEqual([1, 2]);
+  expect(runs.map(({ attempt }) => attempt)).toEqual(attempts);
 });
 
 test.each(['stop', 'leave'])('after %s(), running, waiting and new jobs reject', async (end) => {

@@ -175,7 +175,7 @@ export function describeRecipes(project: Project): void {
           ),
         );
         await state.cluster.registry().register({ name: 'faulty', port });
-        const close = () => new Promise((resolve) => server.tryShutdown(resolve));
+        const close = [() => new Promise((resolve) => server.tryShutdown(resolve)), state.cluster];
         process.once('SIGTERM', () => state.cluster.shutdown({ close }).then(() => process.exit(0)));
       };
       const connectCaller = async (state: Untyped) => {

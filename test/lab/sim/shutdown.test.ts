@@ -14,7 +14,7 @@ async function together() {
 }
 
 describe('cluster.shutdown()', () => {
-  it('drains, then closes functions and servers in order, then leaves; a second call waits', async () => {
+  it('drains, then closes what precedes the cluster in order, then leaves; a second call waits', async () => {
     const { sim, leaver, other } = await together();
     const steps: string[] = [];
     const note = (step: string): void =>
@@ -30,9 +30,14 @@ describe('cluster.shutdown()', () => {
       },
       { close: async () => note('promise') },
       () => note('function'),
+      leaver,
+      () => steps.push(`later: ${leaver.isStopped}`),
     ];
     await Promise.all([leaver.shutdown({ close }), leaver.shutdown({ close })]);
-    expect(steps).toEqual(['callback', 'promise', 'function'].map((step) => `${step}: 0 offered, alive`));
+    expect(steps).toEqual([
+      ...['callback', 'promise', 'function'].map((step) => `${step}: 0 offered, alive`),
+      'later: true',
+    ]);
     await sim.untilAsync(() => other.member('n0')?.status === 'left', 2000);
     expect(leaver.isStopped).toBe(true);
   });
@@ -51,7 +56,7 @@ describe('cluster.shutdown()', () => {
     await sim.runAsync(3000);
     expect(textOf(await counts.ask(''))).toBe('n0 2');
     let answer = '';
-    await leaver.shutdown({ close: async () => (answer = textOf(await counts.ask(''))) });
+    await leaver.shutdown({ close: [async () => (answer = textOf(await counts.ask(''))), leaver] });
     expect(answer).toBe('n1 3');
   });
 
@@ -67,20 +72,23 @@ describe('cluster.shutdown()', () => {
   });
 
   it('refuses what it cannot close before it drains anything', async () => {
-    const { leaver } = await together();
-    await expect(leaver.shutdown({ close: [{} as never] })).rejects.toMatchObject({ code: 'ERR_ARGUMENT_INVALID' });
+    const { leaver, other } = await together();
+    for (const entry of [{}, other])
+      await expect(leaver.shutdown({ close: [entry] })).rejects.toMatchObject({ code: 'ERR_ARGUMENT_INVALID' });
     expect(leaver.registry().own[0]?.status).toBe('passing');
   });
 });
 
 describe('work that runs when a shutdown begins', () => {
   const sleep = (sim, name, ms) => new Promise((resolve) => sim.node(name).link.clock.after(ms, resolve));
+  /** For an entry that follows the leave, which ends the node's clock. */
+  const take = (sim, ms) => (ms < 1e6 ? sim.runAsync(ms) : new Promise(() => {}));
 
   // Guarantee shutdown-3
   it('an entry is still awaited after two late ones, which follow a delay in which the node is not ready', async () => {
     const { sim, clusters, warnings } = await scene(1);
     const [steps, beganMs] = [[], sim.nowMs];
-    const step = (ms) => () => steps.push(Math.round(sim.nowMs - beganMs)) && sleep(sim, 'n0', ms);
+    const step = (ms) => () => steps.push(Math.round(sim.nowMs - beganMs)) && take(sim, ms);
     expect(clusters[0].isReady).toBe(true);
     const ended = clusters[0].shutdown({ delayMs: 500, close: [step(1e6), step(2000), step(1e6), step(0)] });
     expect(clusters[0].isReady).toBe(false);
@@ -89,14 +97,14 @@ describe('work that runs when a shutdown begins', () => {
   });
 
   it.each([
-    [[1e6, 1e6, 1e6], 23_000],
+    [[1e6, 1e6, 1e6], 30_000],
     [[1e6, 1e6, 2000, 2000], 24_000],
     [[9000, 9000, 9000], 27_000],
     [[1e6, 6000, 6000], 22_000],
   ])('entries that take %j ms end after %i ms', async (times, endMs) => {
     const { sim, clusters } = await scene(1);
     const beganMs = sim.nowMs;
-    await clusters[0].shutdown({ close: times.map((ms) => () => sleep(sim, 'n0', ms)) }).catch(() => {});
+    await clusters[0].shutdown({ close: times.map((ms) => () => take(sim, ms)) }).catch(() => {});
     expect(sim.nowMs - beganMs).toBeCloseTo(endMs, -3);
   });
 
@@ -106,11 +114,7 @@ describe('work that runs when a shutdown begins', () => {
     await clusters[0].publish('t', '');
     await sim.runAsync(10);
     const steps = [];
-    const close = [
-      createServer(),
-      () => sleep(sim, 'n0', 2000).then(() => steps.push('flush')),
-      () => steps.push('pool'),
-    ];
+    const close = [createServer(), () => take(sim, 2000).then(() => steps.push('flush')), () => steps.push('pool')];
     await clusters[0].shutdown({ close, timeoutMs: 5000 });
     expect([steps, warnings[0]]).toEqual([['flush', 'pool'], ['HEARSAY_SHUTDOWN']]);
   });
@@ -180,10 +184,10 @@ describe('work that runs when a shutdown begins', () => {
     expect(begun.length).toBeLessThan(1810);
   });
 
-  describe('during the entries that follow a server', () => {
+  describe('during the entries that precede the cluster', () => {
     /** `n0` is the oldest, and shuts down with entries of 200 ms each while `n1` calls `act` every 10 ms. */
     async function during({ sim, clusters: [leaver, peer] }, act) {
-      const close = [createServer(), ...Array(3).fill(() => sleep(sim, 'n0', 200))];
+      const close = [createServer(), ...Array(3).fill(() => sleep(sim, 'n0', 200)), leaver];
       const ended = leaver.shutdown({ close });
       for (let i = 0; peer.member('n0').status === 'alive'; i++) await Promise.all([act(`${i}`), sim.runAsync(10)]);
       await ended;
@@ -218,32 +222,47 @@ describe('work that runs when a shutdown begins', () => {
       expect(await Promise.all(asked.slice(0, 60))).toEqual(Array(60).fill(1));
     });
 
-    it('a handler that an entry before the server has removed confirms nothing that a later flush misses', async () => {
-      const { sim, clusters } = await scene(2);
-      const [leaver, peer] = clusters;
-      const [buffer, confirmed, saved] = [[], [], []];
-      leaver.answer(async ({ data }) => buffer.push(textOf(data)));
-      const flush = () => saved.push(...buffer) && sleep(sim, 'n0', 200);
-      const close = [() => sleep(sim, 'n0', 100), () => leaver.answer(undefined), createServer(), flush];
-      const ended = leaver.shutdown({ close });
-      for (let i = 0; !leaver.isStopped; i++) {
-        void peer.ask(['n0'], `${i}`).then(
-          ({ answers }) => answers.size > 0 && confirmed.push(`${i}`),
-          () => {},
-        );
-        await sim.runAsync(10);
-      }
-      await ended;
-      expect([confirmed.length > 5, saved]).toEqual([true, confirmed]);
-    });
-
     it("the last one reaches the member's own listener", async () => {
       const { clusters } = await scene(1);
       const got = [];
       clusters[0].subscribe('bye', ({ from }) => got.push(from));
-      await clusters[0].shutdown({ close: [createServer(), () => clusters[0].publish('bye', '')] });
+      await clusters[0].shutdown({ close: [createServer(), () => clusters[0].publish('bye', ''), clusters[0]] });
       expect(got).toEqual(['n0']);
     });
+  });
+
+  // Guarantee shutdown-2
+  it.each([
+    ['a server and a function', (flush) => [createServer(), flush]],
+    ['a function alone', (flush) => flush],
+  ])('nothing that was confirmed or delivered follows the flush: %s', async (_, entries) => {
+    const { sim, clusters } = await scene(2);
+    const [leaver, peer] = clusters;
+    const [buffer, confirmed, saved] = [[], [], []];
+    const keep = ({ data }) => sleep(sim, 'n0', 50).then(() => buffer.push(textOf(data)));
+    leaver.answer(keep);
+    leaver.subscribe('t', keep);
+    await leaver.subscribed();
+    let hasEnded = false;
+    const flush = () => saved.push(...buffer) && take(sim, 200);
+    const ended = sim.runAsync(100).then(() => leaver.shutdown({ close: entries(flush) }));
+    void ended.finally(() => (hasEnded = true));
+    for (let i = 0; !hasEnded; i++) {
+      void peer.publish('t', `published ${i}`);
+      void peer.ask(['n0'], `${i}`).then(({ answers }) => answers.size > 0 && confirmed.push(`${i}`));
+      await sim.runAsync(10);
+    }
+    expect(confirmed.length).toBeGreaterThan(5);
+    expect(saved).toEqual(buffer);
+    expect(saved).toEqual(expect.arrayContaining(confirmed));
+  });
+
+  it('a server that follows the cluster is drained and closed after the leave', async () => {
+    const { clusters } = await scene(1);
+    const steps = [];
+    const app = { server: createServer(), close: () => void steps.push(clusters[0].isStopped) };
+    await clusters[0].shutdown({ close: [clusters[0], app] });
+    expect(steps).toEqual([true]);
   });
 
   it('listeners that run after the server get the replies that they await', async () => {
@@ -263,8 +282,8 @@ describe('work that runs when a shutdown begins', () => {
   });
 
   it.each([
-    ['uses up its deadline, once', (server, abort) => [server, abort], 2500, ['HEARSAY_SHUTDOWN']],
-    ['never ends, and uses up its deadline once', (server) => [server, () => {}], 2500, ['HEARSAY_SHUTDOWN']],
+    ['uses up its deadline, once', (server, abort) => [server, abort], 10_000, ['HEARSAY_SHUTDOWN']],
+    ['never ends, and uses up its deadline once', (server) => [server, () => {}], 10_000, ['HEARSAY_SHUTDOWN']],
     ['costs no time if that entry is before the server', (server, abort) => [abort, server], 0, []],
   ])('a listener that waits for an entry %s', async (_, entries, ms, warned) => {
     const { sim, clusters, warnings } = await scene(1);
@@ -317,40 +336,30 @@ describe('work that runs when a shutdown begins', () => {
     expect(calls).toBe(100);
   });
 
-  it('an entry that follows the server gets a reply through an `async` listener', async () => {
+  it('an entry before the cluster gets a reply through an `async` listener', async () => {
     const { clusters, warnings } = await scene(2);
     const [peer, leaver] = clusters;
     peer.subscribe('ask', () => peer.publish('reply', ''));
     const reply = new Promise((resolve) => leaver.subscribe('reply', async () => resolve()));
-    await leaver.shutdown({ close: [createServer(), () => leaver.publish('ask', '').then(() => reply)] });
+    await leaver.shutdown({ close: [createServer(), () => leaver.publish('ask', '').then(() => reply), leaver] });
     expect(warnings.flat()).toEqual([]);
   });
 
-  it('an entry that follows the server gets the reply that it awaits, and a listener that it ends gets no call', async () => {
+  it('an entry before the cluster gets the reply that it awaits, and no listener follows the pool', async () => {
     const { sim, clusters, warnings } = await scene(2);
     const [peer, leaver] = clusters;
     const steps = [];
     peer.subscribe('ask', () => peer.publish('reply', ''));
     const reply = new Promise((resolve) => leaver.subscribe('reply', resolve));
-    const unsubscribe = leaver.subscribe('tick', () => void (steps.includes('pool') && steps.push('late')));
+    leaver.subscribe('tick', () => void (steps.includes('pool') && steps.push('late')));
     leaver.answer(() => 'self');
     const job = async () => {
       await leaver.publish('ask', '').then(() => reply);
       steps.push(textOf((await leaver.ask(['n1'], '')).answers.get('n1')));
     };
-    const close = [createServer(), job, unsubscribe, () => steps.push('pool')];
+    const close = [createServer(), job, leaver, () => steps.push('pool')];
     await Promise.all([leaver.shutdown({ close }), publishSteadily(sim, [peer], 'tick')(500)]);
     expect([steps, warnings.flat()]).toEqual([['self', 'pool'], []]);
-  });
-
-  it("a caller's owners() skips a member that closes its entries, and oldest() stays", async () => {
-    const { sim, clusters } = await scene(2);
-    const [leaver, caller] = clusters;
-    leaver.answer(async () => 'ok');
-    const seen = [];
-    const look = () => seen.push(...caller.owners('k', { copies: 2 }), leaver.oldest(), caller.oldest());
-    await leaver.shutdown({ close: [createServer(), () => sleep(sim, 'n0', 10).then(look)] });
-    expect(seen.map(({ name }) => name)).toEqual(['n1', 'n0', 'n0']);
   });
 
   it.each([
@@ -380,6 +389,7 @@ describe('work that runs when a shutdown begins', () => {
     const [steps, beganMs] = [[], sim.nowMs];
     const note = () => steps.push(Math.round(sim.nowMs - beganMs));
     const close = [2000, 20_000, 20_000, 20_000].map((ms) => () => note() && sleep(sim, 'n0', ms));
+    close.push(clusters[0]);
     const error = await clusters[0].shutdown({ delayMs: 500, timeoutMs, close }).catch(({ message }) => message);
     expect(error).toBe(warned ? 'shutdown: close[1] has not finished within 3000 ms' : undefined);
     expect(steps).toEqual(times);

@@ -1,4 +1,3 @@
-import { AsyncLocalStorage } from 'node:async_hooks';
 import type { Clock } from '../../../core/util/clock.ts';
 import { within } from '../../../core/util/deadline.ts';
 import { isLiving, type Member } from '../../members/member.ts';
@@ -8,7 +7,6 @@ const NOTICE_MS = 250;
 
 export interface LeaversPort {
   readonly clock: Clock;
-  self(): string;
   member(name: string): Member | undefined;
   /** Sends NOTICE.leaving, and resolves when all members have answered. */
   notifyAll(): Promise<unknown>;
@@ -28,9 +26,6 @@ export class Leavers {
   readonly #noticed: string[] = [];
   /** True once the program has called owners(). */
   isUsed = false;
-  #announced: Promise<unknown> | undefined;
-  /** Marks the calls of asHandedOver(). It exists only until addSelf(), because it slows all promises down. */
-  #handedOver: AsyncLocalStorage<true> | undefined;
 
   constructor(port: LeaversPort) {
     this.#port = port;
@@ -39,9 +34,8 @@ export class Leavers {
   /** Passes `choose` the members that stay. If it finds none among them, it gets all. */
   choose<T>(all: readonly Member[], choose: (members: readonly Member[]) => readonly T[]): readonly T[] {
     this.isUsed = true;
-    const skipsSelf = this.#handedOver?.getStore() === true;
-    if (this.#leaving.size === 0 && !skipsSelf) return choose(all);
-    const chosen = choose(all.filter((one) => !this.#isLeaving(one) && !(skipsSelf && one.name === this.#port.self())));
+    if (this.#leaving.size === 0) return choose(all);
+    const chosen = choose(all.filter((one) => !this.#isLeaving(one)));
     return chosen.length > 0 ? chosen : choose(all);
   }
 
@@ -60,26 +54,9 @@ export class Leavers {
     this.#leaving.delete(name);
   }
 
-  /** Lets the others take over. Until addSelf(), this member stays responsible for all that it has received. */
+  /** Lets the others take over. This member stays responsible for all that it has received. */
   announce(): Promise<unknown> {
-    this.#announced ??= within(this.#port.clock, NOTICE_MS, this.#port.notifyAll());
-    return this.#announced;
-  }
-
-  /**
-   * Calls a listener with a message that has followed the announcement. The new owner gets that message too, so owners()
-   * skips this member in that call, while it still chooses it in the earlier ones.
-   */
-  readonly asHandedOver = (call: () => unknown): unknown => {
-    if (!this.#announced) return call();
-    this.#handedOver ??= new AsyncLocalStorage();
-    return this.#handedOver.run(true, call);
-  };
-
-  addSelf(): void {
-    this.#handedOver?.disable();
-    this.#handedOver = undefined;
-    if (this.#announced) this.#add(this.#port.self());
+    return within(this.#port.clock, NOTICE_MS, this.#port.notifyAll());
   }
 
   #add(name: string): void {

@@ -113,10 +113,6 @@ export class Requests {
     else this.#handlers.delete(key);
   }
 
-  get hasHandlers(): boolean {
-    return this.#handlers.size > 0;
-  }
-
   /** Implements both overloads of Cluster.ask(): to a list of members, or to all members. */
   async askAny([first, second, third = {}]: readonly unknown[]): Promise<Answers | Combined[Combine]> {
     if (!Array.isArray(first)) return this.#askAll(dataArgument('question', first), second as CombineOptions);

@@ -1,9 +1,7 @@
 // The time that the entries of `close` have. The defaults fit into Docker's 10 s although streams are open.
 import type { Clock } from '../../../core/util/clock.ts';
 
-const ENTRY_MS = 10_000;
-/** The time for each entry once two have been late, ms. */
-const LATE_ENTRY_MS = 3000;
+export const ENTRY_MS = 10_000;
 /** This leaves the later entries time to save data. */
 const WEB_SOCKET_MS = 5500;
 const STREAM_SHARE = 0.8;
@@ -31,7 +29,6 @@ export class Budget {
   readonly #timeoutMs: number | undefined;
   /** The time since the load balancer has had its `delayMs`. */
   readonly #elapsedMs: () => number;
-  #lateEntries = 0;
 
   constructor(clock: Clock, timeoutMs: number | undefined, delayMs: number) {
     const startMs = clock.now() + delayMs;
@@ -40,9 +37,9 @@ export class Budget {
     this.sharedMs = timeoutMs === 0 ? Number.POSITIVE_INFINITY : timeoutMs;
   }
 
-  /** The limit that applies to the next entry, as a warning names it. */
+  /** The limit that applies to an entry, as a warning names it. */
   get limitMs(): number {
-    return this.#timeoutMs ?? (this.#lateEntries < 2 ? ENTRY_MS : LATE_ENTRY_MS);
+    return this.#timeoutMs ?? ENTRY_MS;
   }
 
   get drainLimits(): DrainLimits {
@@ -63,7 +60,6 @@ export class Budget {
   }
 
   onLate(): void {
-    this.#lateEntries++;
     if (this.sharedMs !== undefined) this.sharedMs = 0;
   }
 }

@@ -1,5 +1,5 @@
 import { inspect } from 'node:util';
-import { type Clock, TIMER_MS_MAX } from '../../../core/util/clock.ts';
+import { TIMER_MS_MAX, type Timers } from '../../../core/util/clock.ts';
 import { within } from '../../../core/util/deadline.ts';
 import { HearsayError } from '../../../core/util/errors.ts';
 import { type Budget, PARTING_MS } from './budget.ts';
@@ -7,7 +7,7 @@ import type { DrainPort, Entry } from './entry.ts';
 import { SWEEP_MS } from './streams.ts';
 
 export interface CloserPort extends Pick<DrainPort, 'finishWork' | 'hasShards'> {
-  readonly clock: Clock;
+  readonly clock: Timers;
   readonly budget: Budget;
   warn(entry: Entry, what: string): void;
   onError(error: unknown): void;
@@ -22,7 +22,24 @@ export class Closer {
     this.#port = port;
   }
 
-  async drain(entry: Entry, isLastServer: boolean): Promise<void> {
+  /**
+   * Runs the entries in order. Adjacent servers are all drained before one is closed, since it may own a pool that they
+   * share. Resolves with the servers at the end of the list, which are not closed yet.
+   */
+  async drainAll(entries: readonly Entry[]): Promise<Entry[]> {
+    const drained: Entry[] = [];
+    for (const entry of entries) {
+      if (entry.isServer) await this.#drain(entry, entry === entries.at(-1)).then(() => drained.push(entry));
+      else await this.closeAll([...drained.splice(0), entry]);
+    }
+    return drained;
+  }
+
+  async closeAll(entries: readonly Entry[]): Promise<void> {
+    for (const entry of entries) await this.#wait(entry, entry.close(), { ms: 0 });
+  }
+
+  async #drain(entry: Entry, isLastServer: boolean): Promise<void> {
     const { clock, budget, warn } = this.#port;
     // The wait for streams must not take the time of the later entries, which may save data.
     const free = { ms: 0 };
@@ -36,14 +53,10 @@ export class Closer {
     if (!(await this.#wait(entry, drained, free)) && budget.sharedMs !== 0) await within(clock, PARTING_MS, drained);
   }
 
-  async close(entry: Entry): Promise<void> {
-    await this.#wait(entry, entry.close(), { ms: 0 });
-  }
-
   /** Resolves with false when it has given the work up. `free` is the part of the wait that costs no budget. */
   async #wait(entry: Entry, work: Promise<void>, free: { readonly ms: number }): Promise<boolean> {
     const { clock, budget, warn, onError } = this.#port;
-    const { limitMs, sharedMs: leftMs = limitMs } = budget;
+    const { limitMs, sharedMs: leftMs = entry.isWorker ? Number.POSITIVE_INFINITY : limitMs } = budget;
     const beganMs = clock.now();
     const ended = work.catch((error: unknown) => {
       warn(entry, `has failed: ${inspect(error)}`);

@@ -1,14 +1,17 @@
-import type { Clock } from '../../../core/util/clock.ts';
+import { type Clock, TIMER_MS_MAX } from '../../../core/util/clock.ts';
 import { within } from '../../../core/util/deadline.ts';
 import type { WarningCode } from '../../../core/util/errors.ts';
 import type { ClusterShards } from '../calls/cluster-shards.ts';
+import type { JobWorkers } from '../calls/job-workers.ts';
 import type { Leavers } from '../calls/leavers.ts';
-import type { Requests } from '../calls/requests.ts';
 import type { PubSub } from '../topics/pubsub.ts';
+import { ENTRY_MS } from './budget.ts';
 import type { RunningCalls } from './running-calls.ts';
 
 /** Even a `timeoutMs` of 0 gives listeners only this long, because one that hangs must not block the exit, ms. */
 const UNLIMITED_MS = 30_000;
+/** The time for a wait that begins when `timeoutMs` is nearly used up, ms. */
+export const LEAST_MS = 2500;
 const NAMES_MAX = 5;
 
 export interface WorkingNode {
@@ -16,27 +19,56 @@ export interface WorkingNode {
   readonly shards: ClusterShards;
   readonly pubSub: PubSub;
   readonly leavers: Leavers;
-  readonly requests: Requests;
+  readonly workers: JobWorkers;
   readonly running: RunningCalls;
   warn(code: WarningCode, fields: object, message: string): void;
 }
 
-/** Ends what a program does for the cluster: its shards, its subscriptions and the calls of its listeners and handlers. */
+/** Ends what a program does for the cluster: its subscriptions, its running calls, its jobs and its shards. */
 export class ClusterWork {
-  /** The time that the calls have left, ms. Shards have their own. */
-  leftMs: number;
   readonly #node: WorkingNode;
-  readonly #limitMs: number;
+  readonly #beganMs: number;
+  readonly #callsMs: number;
+  readonly #jobsMs: number;
+  readonly #leastMs: number;
+  #ended: Promise<void> | undefined;
 
-  constructor(node: WorkingNode, limitMs: number) {
+  /** All waits share `limitMs`. Without it, each wait for calls has as long as a request, and jobs have no limit. */
+  constructor(node: WorkingNode, limitMs: number | undefined) {
     this.#node = node;
-    this.#limitMs = Number.isFinite(limitMs) ? limitMs : UNLIMITED_MS;
-    this.leftMs = this.#limitMs;
+    this.#beganMs = node.clock.now();
+    this.#callsMs = limitMs === Number.POSITIVE_INFINITY ? UNLIMITED_MS : (limitMs ?? ENTRY_MS);
+    this.#jobsMs = limitMs ?? Number.POSITIVE_INFINITY;
+    this.#leastMs = limitMs === undefined ? ENTRY_MS : Math.min(limitMs, LEAST_MS);
   }
 
-  /** Listeners may call the shards that no other host has taken, so those end last. */
-  async end(): Promise<void> {
-    const { shards, pubSub, leavers, running } = this.#node;
+  /** Like end(), but first waits for what runs now, while the subscriptions still bring the replies that it may await. */
+  async finish(): Promise<void> {
+    const { pubSub, workers } = this.#node;
+    if (pubSub.subscriptions.isUsed) await this.#wait(pubSub.delivered());
+    await this.finishCalls();
+    await this.#wait(workers.retire(), this.#jobsMs);
+    await this.end();
+  }
+
+  end(): Promise<void> {
+    this.#ended ??= this.#end();
+    return this.#ended;
+  }
+
+  /** Waits for the calls that run now, and gives up those that are late. */
+  async finishCalls(): Promise<void> {
+    const { running } = this.#node;
+    const { begun } = running;
+    if (running.isIdle || (await this.#wait(running.finished()))) return;
+    const names = running.giveUp(begun);
+    if (names.length > 0) this.#warn(`these have finished: ${names.slice(0, NAMES_MAX).join(', ')}`);
+  }
+
+  /** Listeners may submit jobs to this member's workers, and both may call the shards that no other host has taken. */
+  async #end(): Promise<void> {
+    const { shards, pubSub, leavers, workers, running } = this.#node;
+    void workers.retire();
     if (pubSub.subscriptions.isUsed) {
       // Stay subscribed while the shards move, so that they get their messages until then. Busy listeners would
       // meanwhile begin more calls than the deadline can finish, so they are unsubscribed at once.
@@ -46,50 +78,18 @@ export class ClusterWork {
       if (!(await this.#wait(pubSub.delivered()))) this.#warn('its listeners have got their last messages');
     }
     await this.finishCalls();
-    leavers.addSelf();
+    if (!(await this.#wait(workers.close(), this.#jobsMs))) this.#warn('its jobs have finished');
     await shards.drain();
   }
 
-  /**
-   * Waits for the messages that have arrived and for the running calls, and ends the shards, before the entries of
-   * `close` end what these use. Subscriptions and answer() handlers go on until the member leaves.
-   */
-  async beforeClosing(isAfterServers: boolean, isMoreToClose: boolean): Promise<void> {
-    const { shards, pubSub, leavers, requests, running } = this.#node;
-    const { isUsed, calls } = pubSub.subscriptions;
-    if (isAfterServers && (isMoreToClose ? isUsed || requests.hasHandlers : isUsed && leavers.isUsed))
-      await leavers.announce();
-    if (isUsed) await this.#wait(pubSub.delivered());
-    calls.around = leavers.asHandedOver;
-    // Without a listed server, an entry may hide one and take long. So late calls get a second wait in end().
-    await (isAfterServers ? this.finishCalls(running.begun) : this.#awaitRunning());
-    calls.around = undefined;
-    leavers.addSelf();
-    await shards.drain();
-  }
-
-  /** Waits for the calls that run now. If they are late, it gives up all that run then, up to the `last`. */
-  async finishCalls(last?: number): Promise<void> {
-    if (await this.#awaitRunning()) return;
-    const names = this.#node.running.giveUp(last);
-    if (names.length > 0) this.#warn(`these have finished: ${names.slice(0, NAMES_MAX).join(', ')}`);
-  }
-
-  async #awaitRunning(): Promise<boolean> {
-    const { running } = this.#node;
-    return running.isIdle || this.#wait(running.finished());
-  }
-
-  async #wait(work: Promise<unknown>): Promise<boolean> {
+  async #wait(work: Promise<unknown> | undefined, limitMs = this.#callsMs): Promise<boolean> {
     const { clock } = this.#node;
-    const beganMs = clock.now();
-    const isDone = await within(clock, Math.max(1, Math.ceil(this.leftMs)), work);
-    this.leftMs -= clock.now() - beganMs;
-    return isDone;
+    const leftMs = Math.ceil(Math.max(this.#leastMs, this.#beganMs + limitMs - clock.now()));
+    return !work || within(clock, leftMs > TIMER_MS_MAX ? 0 : leftMs, work);
   }
 
   #warn(what: string): void {
-    const limitMs = Math.round(this.#limitMs);
+    const limitMs = Math.round(this.#callsMs);
     this.#node.warn('HEARSAY_SHUTDOWN', { limitMs }, `after ${limitMs} ms, this node goes on before ${what}`);
   }
 }

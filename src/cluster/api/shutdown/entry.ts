@@ -23,7 +23,7 @@ export interface DrainPort extends Pick<DrainOptions, 'onOnlyStreams'> {
   /** False while a later server still accepts requests. */
   readonly isLastServer: boolean;
   warn(what: string): void;
-  /** Waits for the running listeners and handlers, and ends the shards. Never rejects. */
+  /** Ends the listeners, jobs and shards. Never rejects. */
   finishWork(): Promise<void>;
   hasShards(): boolean;
 }
@@ -31,7 +31,8 @@ export interface DrainPort extends Pick<DrainOptions, 'onOnlyStreams'> {
 /** One entry of the option `close`. From its creation on, the connections of its server are watched. */
 export class Entry {
   readonly name: string;
-  readonly #closable: Closable;
+  readonly closable: Closable;
+  readonly isWorker: boolean;
   readonly #kind: Kind;
   readonly #servers: ServerConnections[];
   readonly #clients: WebSocketClients | undefined;
@@ -39,10 +40,11 @@ export class Entry {
   /** The result of the entry's own close(), which may begin during drain(). */
   #closed: Promise<void> | undefined;
 
-  constructor(closable: Closable, index: number) {
+  constructor(closable: Closable, index: number, isWorker: boolean) {
     const { connections, clients } = watch(closable);
     this.name = `close[${index}]`;
-    this.#closable = closable;
+    this.closable = closable;
+    this.isWorker = isWorker;
     this.#kind = kindOf(closable, connections?.server);
     this.#servers = connections ? [connections] : [];
     this.#clients = clients;
@@ -50,11 +52,6 @@ export class Entry {
 
   get isServer(): boolean {
     return this.#kind !== 'plain';
-  }
-
-  /** Whether it has a server, and its close() may also end other things. */
-  get isFramework(): boolean {
-    return this.#kind === 'fastify' || this.#kind === 'socket.io' || this.#kind === 'wrapper';
   }
 
   /** Stops accepting, and resolves when the connections have ended. Whatever else the entry closes waits for close(). */
@@ -75,7 +72,7 @@ export class Entry {
     };
     if (this.#clients) return this.#clients.drain(options, this.#beginClose());
     const [{ server }] = this.#servers as [ServerConnections];
-    const addresses = server.listening ? ((this.#closable as Framework).addresses?.().length ?? 0) : 0;
+    const addresses = server.listening ? ((this.closable as Framework).addresses?.().length ?? 0) : 0;
     this.#servers.push(...serversOnPortOf(server).map(ServerConnections.of));
     if (addresses > this.#servers.length)
       port.warn('cuts off the connections on its further addresses; give it one `host`');
@@ -115,7 +112,7 @@ export class Entry {
 
   /** Calls the entry's own close(), once. It never rejects: close() above reports the failure. */
   #beginClose(): Promise<void> {
-    this.#closed ??= callClose(this.#closable);
+    this.#closed ??= callClose(this.closable);
     return this.#closed.catch(() => undefined);
   }
 }

@@ -80,7 +80,7 @@ export class RunningCalls {
   }
 
   /** Waits no longer for the calls up to the serial `last`. Returns their names, with the number of calls for each. */
-  giveUp(last = Number.POSITIVE_INFINITY): string[] {
+  giveUp(last: number): string[] {
     if (this.isIdle) return [];
     const counts = new Map<string, number>();
     for (const call of this.#calls) {

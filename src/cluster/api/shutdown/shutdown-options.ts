@@ -1,4 +1,4 @@
-import { HearsayError } from '../../../core/util/errors.ts';
+import { invalidArgument } from '../../../core/util/error-helpers.ts';
 import { AS_IS, BOOLEAN, MS, type Resolved } from '../../../core/util/options.ts';
 import type { LeaveOptions } from '../../bridge/abort.ts';
 import { booleanArgument, msArgument, optionsArgument } from '../../input/arguments.ts';
@@ -16,12 +16,15 @@ export type Closable = (() => unknown) | { close(done: (error?: Error) => void):
 
 /** Options of `cluster.shutdown()`. */
 export interface ShutdownOptions extends Pick<LeaveOptions, 'rejectOnLoss'> {
-  /** The servers or functions to close, in the given order. List a server before the pools that it uses. */
-  readonly close?: Closable | readonly Closable[] | undefined;
+  /**
+   * The servers or functions to close, in the given order. The member leaves after the last server, and without one
+   * before all entries. List the cluster itself to choose another place, after the entries that use it.
+   */
+  readonly close?: Closable | readonly (Closable | { leave(): Promise<void> })[] | undefined;
   /**
    * The time limit for all entries of `close` together, ms; 0 = no limit. After it, the remaining entries are started
-   * but not awaited, and the node leaves the cluster. Running listeners and answer() handlers get what the servers
-   * have left of it. By default, each entry has 10 s, and listeners have 2.5 s.
+   * but not awaited. Jobs, listeners and answer() handlers get what the servers have left of it. By default, each entry
+   * has 10 s, and so have listeners and handlers. Jobs have no limit.
    */
   readonly timeoutMs?: number | undefined;
   /**
@@ -39,7 +42,7 @@ export interface ShutdownPlan {
 }
 
 /** Validates the options of shutdown() and fills in the defaults. Throws ERR_ARGUMENT_INVALID. */
-export function shutdownArguments(options: ShutdownOptions): ShutdownPlan {
+export function shutdownArguments(options: ShutdownOptions, cluster: object): ShutdownPlan {
   const {
     close = [],
     delayMs,
@@ -48,8 +51,8 @@ export function shutdownArguments(options: ShutdownOptions): ShutdownPlan {
   } = optionsArgument(options, { close: AS_IS, delayMs: MS, timeoutMs: MS, rejectOnLoss: BOOLEAN });
   const closables: unknown[] = [close].flat();
   for (const one of closables) {
-    if (typeof one !== 'function' && !hasMethods(one, ['close']))
-      throw new HearsayError('ERR_ARGUMENT_INVALID', invalidValue('close', one, 'a function or a server with close()'));
+    if (typeof one !== 'function' && one !== cluster && !hasMethods(one, ['close']))
+      throw invalidArgument(invalidValue('close', one, 'a function, a server with close(), or this cluster'));
   }
   return {
     closables: closables as Closable[],

@@ -1,11 +1,11 @@
 // The end of a process, in one order (docs/shutdown.md). Nothing ends before the work that needs it.
 //
-//   shutDown()   1. announce   2. finish requests   3. finish running calls and end the shards   4. close
-//   leave()      5. end the subscriptions   6. hand over, flush and leave
+//   1. announce   2. finish requests   3. end listeners, jobs and shards   4. close the servers   5. leave
+//   6. close the later entries
 //
 // Each step has a deadline, and warns of what it cuts off.
 
-import { TIMER_MS_MAX } from '../../../core/util/clock.ts';
+import { TIMER_MS_MAX, type Timers } from '../../../core/util/clock.ts';
 import { delay, within } from '../../../core/util/deadline.ts';
 import { callLayer, type LayerCaller } from '../../../features/layers/call.ts';
 import type { Registration } from '../../../features/registry/registration.ts';
@@ -16,12 +16,14 @@ import type { ClusterMaps } from '../maps/maps.ts';
 import type { SendQueue } from '../messages/send-queue.ts';
 import { Budget, PARTING_MS } from './budget.ts';
 import { Closer } from './closer.ts';
-import { ClusterWork, type WorkingNode } from './cluster-work.ts';
+import { ClusterWork, LEAST_MS, type WorkingNode } from './cluster-work.ts';
 import { Entry } from './entry.ts';
-import { LEAVE_MS, type ShutdownPlan } from './shutdown-options.ts';
+import type { ShutdownPlan } from './shutdown-options.ts';
 
 /** The parts of a node that take part in its end. */
 export interface EndingNode extends LayerCaller, WorkingNode {
+  readonly cluster: object;
+  readonly lastingClock: Timers;
   readonly calls: MemberCalls;
   readonly sendQueue: SendQueue;
   instances(): readonly Registration[];
@@ -29,68 +31,62 @@ export interface EndingNode extends LayerCaller, WorkingNode {
   isStopped(): boolean;
   announceLeave(timeoutMs: number): Promise<unknown>;
   /** Runs leave() below, unless it runs already. */
-  leave(workMs: number): Promise<void>;
+  leave(work: ClusterWork | undefined): Promise<void>;
   stop(): Promise<void>;
 }
 
 /** A step that fails does not stop the later ones; its error is thrown last. */
 export async function shutDown(node: EndingNode, plan: ShutdownPlan): Promise<void> {
-  const { clock, shards } = node;
+  const { clock, shards, workers } = node;
   const { closables, delayMs, timeoutMs, rejectOnLoss } = plan;
   const errors: unknown[] = [];
   const onError = (error: unknown): void => void errors.push(error);
   const budget = new Budget(clock, timeoutMs, delayMs);
-  const entries = closables.map((closable, i) => new Entry(closable, i));
-  const later = entries.splice(entries.findLastIndex(({ isServer }) => isServer) + 1);
-  const isMoreToClose = later.length > 0 || entries.some((one) => one.isFramework);
+  const entries = closables.map((closable, i) => new Entry(closable, i, workers.has(closable)));
+  const listed = entries.findIndex(({ closable }) => closable === node.cluster);
+  const later = entries
+    .splice(listed >= 0 ? listed : entries.findLastIndex(({ isServer }) => isServer) + 1)
+    .filter(({ closable, isWorker }) => closable !== node.cluster && !isWorker);
   let work: ClusterWork | undefined;
   let finished: Promise<void> | undefined;
-  const workMs = (): number => Math.max(LEAVE_MS / 2, work?.leftMs ?? budget.sharedMs ?? 0);
   // A wrapper whose close() must begin during step 2 brings step 3 forward.
   const finishWork = (): Promise<void> => {
-    work ??= new ClusterWork(node, workMs());
-    finished ??= work.beforeClosing(entries.length > 0, isMoreToClose).catch(onError);
+    work ??= new ClusterWork(node, budget.sharedMs === undefined ? undefined : Math.max(LEAST_MS, budget.sharedMs));
+    finished ??= work.finish().catch(onError);
     return finished;
   };
   const hasShards = (): boolean => shards.stats?.some(({ open }) => open > 0) === true;
   const warn = ({ name }: Entry, what: string): void =>
     node.warn('HEARSAY_SHUTDOWN', { entry: name }, `${name} ${what}`);
-  const closer = new Closer({ clock, budget, warn, onError, finishWork, hasShards });
+  const closer = new Closer({ clock: node.lastingClock, budget, warn, onError, finishWork, hasShards });
 
-  // 1. Announce, and keep serving until the callers know. Instances with another key belong to attached leaves, whose
+  // Announce, and keep serving until the callers know. Instances with another key belong to attached leaves, whose
   // processes keep running. Shards move meanwhile, since running requests reach them on any host.
   const own = node.instances().filter(({ key, name, port }) => key === `${name}:${port}`);
   const waits = [shards.handOver(), ...own.map((one) => one.drain()), delayMs > 0 ? delay(clock, delayMs) : undefined];
   await Promise.all(waits.map((wait) => wait?.catch(onError)));
 
-  // 2. Finish requests. Adjacent servers are all drained before one is closed, since it may own a pool that they share.
-  const drained: Entry[] = [];
-  for (const entry of entries) {
-    if (entry.isServer) await closer.drain(entry, entry === entries.at(-1)).then(() => drained.push(entry));
-    else for (const one of [...drained.splice(0), entry]) await closer.close(one);
-  }
-
-  // 3. and 4. With nothing to close, leave() finishes the work.
-  if (closables.length > 0) await finishWork();
-  for (const entry of [...drained, ...later]) await closer.close(entry);
-
+  void workers.retire();
+  const servers = await closer.drainAll(entries);
+  await finishWork();
+  await closer.closeAll(servers);
   await node
-    .leave(workMs())
+    .leave(work)
     .then(() => rejectOnLoss && shards.assertNoLoss())
     .catch(onError);
+  await closer.closeAll(await closer.drainAll(later));
   if (errors.length > 1) throw new AggregateError(errors, `shutdown: ${errors.map(String).join('; ')}`);
   if (errors.length > 0) throw errors[0];
 }
 
 /** Stops the node in any case. A `timeoutMs` of 0 means no limit. */
-export async function leave(node: EndingNode, timeoutMs: number, lingerMs: number, workMs: number): Promise<void> {
+export async function leave(node: EndingNode, timeoutMs: number, lingerMs: number, given?: ClusterWork): Promise<void> {
   const { clock } = node;
-  const work = new ClusterWork(node, workMs);
+  const work = given ?? new ClusterWork(node, timeoutMs / 2 || Number.POSITIVE_INFINITY);
   try {
-    // 5. This comes first, because listeners and the callbacks of shards may write to maps, and publish.
+    // This comes first, because listeners, jobs and the callbacks of shards may write to maps, and publish.
     await work.end();
     if (node.isStopped()) return;
-    // 6. Hand over the maps, flush, and leave.
     const flushAndLeave = async (leftMs: number): Promise<void> => {
       const beganMs = clock.now();
       await flush(node, timeoutMs || TIMER_MS_MAX);

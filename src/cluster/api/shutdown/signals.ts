@@ -1,10 +1,9 @@
-import type { Cluster as NodeCluster, Worker } from 'node:cluster';
-import nodeModule from 'node:module';
 import { isMainThread } from 'node:worker_threads';
 import { within } from '../../../core/util/deadline.ts';
 import { invalidArgument } from '../../../core/util/error-helpers.ts';
 import { errorMessage } from '../../../core/util/error-message.ts';
 import { systemClock } from '../../bridge/system-clock.ts';
+import { COPY_MS, clusterWorker, handOverAll, takeOverExit } from '../../start/exit-guard.ts';
 import { failureWarner, isRefusal } from './late-calls.ts';
 
 const SIGNALS = ['SIGINT', 'SIGTERM'] as const;
@@ -12,8 +11,6 @@ const SIGNALS = ['SIGINT', 'SIGTERM'] as const;
 const INTERRUPTED = 130;
 /** The time for the readers of stdout and stderr, ms. */
 const OUTPUT_MS = 5000;
-/** A wrapper such as npm forwards a signal that its whole process group has got. That copy comes within this time, ms. */
-const COPY_MS = 250;
 /** nodemon restarts a process with this signal, and expects the process to die of it. */
 const RESTART = 'SIGUSR2';
 type Signal = (typeof SIGNALS)[number];
@@ -110,6 +107,7 @@ class ProcessExit {
   #end(): void {
     if (this.#isEnding) return;
     this.#isEnding = true;
+    takeOverExit();
     // A member with `unref` would let the process end as soon as its servers have closed, before it has left.
     setInterval(() => undefined, 60_000);
     const warn = failureWarner(print);
@@ -138,6 +136,8 @@ class ProcessExit {
   }
 
   async #exit(): Promise<void> {
+    // Members that have not called shutdownOnSignals() end with the process.
+    await handOverAll();
     // Node prints a warning, such as that of lost state, only in the next tick.
     await new Promise(setImmediate);
     const written = [process.stdout, process.stderr]
@@ -152,10 +152,4 @@ class ProcessExit {
 
 function print(line: string): void {
   process.stderr.write(`hearsay: ${line}\n`);
-}
-
-/** Only a child process can be a worker. Others do not load node:cluster, which takes some milliseconds. */
-function clusterWorker(): Worker | undefined {
-  if (!process.connected) return undefined;
-  return (nodeModule.createRequire(process.execPath)('node:cluster') as NodeCluster).worker;
 }

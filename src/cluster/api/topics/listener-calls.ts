@@ -19,8 +19,6 @@ export class ListenerCalls {
   readonly running: RunningCalls;
   /** True once a listener has returned a promise. */
   hasBeenAsync = false;
-  /** If set, it makes the calls. */
-  around: ((call: () => unknown) => unknown) | undefined;
   /** Weak, because a promise holds its result. Whoever can still settle it keeps it alive. */
   readonly #latest: (readonly [call: WeakRef<Promise<unknown>>, topic: string])[] = [];
   #count = 0;
@@ -38,7 +36,7 @@ export class ListenerCalls {
       const item = items[i] as T;
       try {
         this.#isExempt = false;
-        const result = this.around ? this.around(run.bind(undefined, item, argument)) : run(item, argument);
+        const result = run(item, argument);
         if (result instanceof Promise && result !== SENT) this.#keep(result, item.topic);
       } catch (error) {
         if (this.#onFailure) this.#onError(error, item.topic);

@@ -1,5 +1,5 @@
 import type { Address } from '../../../core/util/address.ts';
-import type { Clock } from '../../../core/util/clock.ts';
+import type { Clock, Timers } from '../../../core/util/clock.ts';
 import type { Flow } from '../time/flow.ts';
 import type { Timeline } from '../time/timeline.ts';
 import type { SimNode } from './sim-node.ts';
@@ -7,6 +7,7 @@ import type { SimNode } from './sim-node.ts';
 /** The simulation from the point of view of a node's program, for one process of the node. */
 export interface NodeEnvironment {
   readonly clock: Clock;
+  readonly lastingClock: Timers;
   /** Runs `step`, which calls the node's engine, and then carries out the actions that the engine has requested. */
   turn<T>(step: (nowMs: number) => T): T;
   /** Resolves a node's name to its address. */
@@ -63,5 +64,28 @@ export function clockOf(node: SimNode, timeline: Timeline, flow: Flow): Clock {
       };
     },
     during: (promise) => flow.during(node, promise),
+  };
+}
+
+/** A clock that goes on after a program has stopped its node, and ends when the node crashes. */
+export function lastingClock(node: SimNode, hasStopped: () => boolean, timeline: Timeline, flow: Flow): Timers {
+  const { life } = node;
+  const owner = {
+    get isUp(): boolean {
+      return hasStopped() || (node.isUp && node.life === life);
+    },
+    life: 0,
+    pausedUntilMs: 0,
+    stepMs: 0,
+    msPerTick: 1,
+  };
+  return {
+    now: () => timeline.nowMs,
+    after: (ms, run) =>
+      timeline.timer(ms, owner, () => {
+        flow.onInput();
+        run();
+      }),
+    during: (promise) => flow.during(owner, promise),
   };
 }

@@ -43,6 +43,7 @@ export function openCluster(node: SimNode, environment: NodeEnvironment, driveMa
       publishQueueBytes: node.eventLimits?.messageBytes,
     },
     clock: environment.clock,
+    lastingClock: environment.lastingClock,
     logger: node.logger,
     largeParts: { Groups, openRegistry },
     openBridge: (sink) => {

@@ -1,4 +1,3 @@
-import { createServer } from 'node:http';
 import { expect, it, onTestFinished } from 'vitest';
 import { Cluster } from '../../../../src/index.ts';
 
@@ -20,9 +19,11 @@ it('a member that is behind does not repeat the jobs of one that leaves', async 
         if (key === '99') resolve();
       });
   });
+  // This keeps the leaver a member until the other has caught up.
+  leaver.subscribe('jobs', async () => void (await isDone));
   await Promise.all([leaver.subscribed(), other.subscribed()]);
   for (let i = 0; i < 100; i++) void other.publish('jobs', `${i}`);
   await other.flush();
-  await leaver.shutdown({ close: [createServer(), () => isDone] });
+  await leaver.leave({ timeoutMs: 0 });
   expect([new Set(runs).size, runs.length]).toEqual([100, 100]);
 });

@@ -1,0 +1,90 @@
+// Hosts of state in memory that have not called shutdownOnSignals(), or that end in another way than by its signals.
+import { actors } from 'hearsay/actors';
+import type { Row } from './scene.ts';
+
+const COUNTERS = { init: () => ({ count: 0 }), methods: { add: (one) => ++one.count } };
+const HOST = `
+  const { actors } = await import('hearsay/actors');
+  await actors(cluster, 'counters', { init: ${COUNTERS.init}, methods: { add: ${COUNTERS.methods.add} } }).shards.ready();`;
+
+/** Counts 100 keys up on two hosts, ends the program, and counts again. */
+function counting(end) {
+  return async (scene) => {
+    const counters = actors(scene.witness, 'counters', COUNTERS);
+    await counters.shards.settled();
+    const add = (_, i) => counters.get(`${i}`, { timeoutMs: 60_000 }).add();
+    const addAll = async () => [...new Set(await Promise.all(Array.from({ length: 100 }, add)))];
+    await addAll();
+    await end(scene);
+    const code = await scene.program.ended();
+    const said = scene.program.output.match(/^(\w*Error: [\w ]+|own.*)/gm) ?? [];
+    return [await addAll(), code ?? scene.program.endingSignal, ...said];
+  };
+}
+
+const signal = (name) => counting(({ program }) => program.signal(name));
+const message = counting(({ witness }) => witness.send('a', '', { reliable: true }));
+
+export const HOST_ROWS: Row[] = [
+  // Guarantee actor-2
+  ...['SIGTERM', 'SIGINT', 'SIGHUP'].map((name) => ({
+    name: `a host hands its actors over, and then dies of ${name}`,
+    program: HOST,
+    observe: signal(name),
+    expected: [[2], name],
+  })),
+  ...[
+    ["throw new TypeError('broken')", 'TypeError: broken'],
+    ["void Promise.reject(new Error('rejected'))", 'Error: rejected'],
+    [`http.createServer().listen(Number(cluster.self.address.split(':')[1]), '127.0.0.1')`, 'Error: listen EADDRINUSE'],
+  ].flatMap(([fault, error]) =>
+    ['', 'cluster.shutdownOnSignals();'].map((call) => ({
+      name: `a host hands its actors over, and then dies of ${error} ${call}`,
+      program: `${HOST} ${call} cluster.on('message', () => { ${fault} });`,
+      observe: message,
+      expected: [[2], 1, error],
+    })),
+  ),
+  {
+    name: "a listener that raises the signal again only when it is alone, like signal-exit's, still ends a host",
+    program: `${HOST}
+      process.on('SIGTERM', function own() {
+        if (process.listenerCount('SIGTERM') > 1) return;
+        log('own');
+        process.off('SIGTERM', own).kill(process.pid, 'SIGTERM');
+      });`,
+    observe: signal('SIGTERM'),
+    expected: [[2], 'SIGTERM', 'own'],
+  },
+  {
+    name: 'a host that listens for the signal decides itself how it ends',
+    program: `${HOST}
+      process.on('SIGTERM', async () => {
+        await sleep(100);
+        log('own', (await cluster.stats()).shards[0].open > 0);
+        await cluster.leave();
+        process.exit(7);
+      });`,
+    observe: signal('SIGTERM'),
+    expected: [[2], 7, 'own true'],
+  },
+  {
+    name: "another member's shutdownOnSignals() ends the process only after the handover",
+    program: `${HOST} (await start('b')).shutdownOnSignals();`,
+    observe: signal('SIGTERM'),
+    expected: [[2], 0],
+  },
+  {
+    name: 'only a running host with state in memory listens',
+    program: `
+      const count = () => log(['SIGTERM', 'uncaughtException'].map((event) => process.listenerCount(event)).join());
+      cluster.singleton('job', { gain() {} });
+      count();
+      ${HOST}
+      count();
+      await cluster.stop();
+      count();`,
+    observe: async (scene) => scene.program.output,
+    expected: '0,0\n1,1\n0,0\nready\n',
+  },
+];
