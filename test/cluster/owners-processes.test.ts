@@ -6,13 +6,13 @@ import { Folder } from '../../scripts/programs.mjs';
 
 const POLL = { timeout: 100_000 };
 
-/** SIGUSR2 cuts the process off. */
+/** SIGUSR2 cuts the process's paths from or to the host `a`. */
 const PRELUDE = `
 import { Cluster, FaultyNetwork, FaultyTransport, NetTransport, parseAddress } from 'hearsay';
 const [name, seed, given] = process.argv.slice(2);
 const options = JSON.parse(given);
 const network = new FaultyNetwork(1);
-process.on('SIGUSR2', () => network.add(() => 'drop'));
+process.on('SIGUSR2', () => network.add(({ to }) => (name === 'a' || to.port === cluster.member('a')?.port ? 'drop' : undefined)));
 const transport = new FaultyTransport(new NetTransport({ bind: { ...parseAddress(seed), port: 0 } }), network);
 const cluster = await Cluster.start({ name, seeds: [seed], thread: 'inline', transport });`;
 
@@ -84,6 +84,7 @@ test.each([
 ])('with %j and the first of three hosts cut off, a singleton runs on %j', async (options, expected) => {
   const { witness, hosts } = await start(BILLING, ['a', 'b', 'c'], options);
   await witness.singleton('billing').settled();
-  hosts[0].signal('SIGUSR2');
+  await witness.leave();
+  for (const host of hosts) host.signal('SIGUSR2');
   await expect.poll(() => hosts.map(runs), POLL).toEqual(expected);
 });
