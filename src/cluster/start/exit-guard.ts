@@ -5,6 +5,7 @@ import type { Cluster as NodeCluster, Worker } from 'node:cluster';
 import nodeModule from 'node:module';
 import { constants } from 'node:os';
 import { rethrow } from '../../core/util/error-helpers.ts';
+import { atNextTurn } from '../bridge/system-clock.ts';
 
 /** A wrapper such as npm forwards a signal that its whole process group has got. That copy comes within this time, ms. */
 export const COPY_MS = 250;
@@ -96,8 +97,11 @@ class ExitGuard {
 
   #end(cause: Cause, error: unknown): void {
     this.retire();
+    // For a rejection, Node shows the program's source line, and for a throw it shows ours.
+    if (cause === 'uncaughtException' && error instanceof Error && process.listenerCount('unhandledRejection') === 0)
+      void Promise.reject(error);
     // Node prints a warning, such as that of lost state, only in the next tick.
-    process.nextTick(() => {
+    atNextTurn(() => {
       if (cause === 'uncaughtException') rethrow(error);
       process.kill(process.pid, cause);
       // Process 1 ignores the signal.

@@ -181,7 +181,7 @@ export const FRAMEWORK_ROWS: Row[] = [
       const server = await listen(http.createServer((_, response) => response.end('ok')));
       const slow = { serverWillStart: async () => ({ serverWillStop: () => sleep(500) }) };
       await new ApolloServer({ typeDefs: 'type Query { a: Int }', plugins: [slow, ApolloServerPluginDrainHttpServer({ httpServer: server })] }).start();
-      cluster.shutdownOnSignals({ close: [server, () => once(process, '${signal}'), pool.end] });`,
+      cluster.shutdownOnSignals({ close: [server, () => once(process, '${signal}'), cluster, pool.end] });`,
     observe: (scene) => scene.ending(signal),
     expected: clean(...lines, 'pool ended'),
   })),
