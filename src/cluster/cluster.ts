@@ -320,7 +320,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
     }
   }
 
-  /** Like publish(), with the value serialized as JSON. subscribeJson() reads it. */
+  /** Like publish(), with the value as JSON, for subscribeJson(). Rejects what JSON would lose, such as a Set or NaN. */
   publishJson(topic: string, value: unknown, options?: PublishOptions): Promise<void> {
     try {
       return this.publish(topic, jsonText(value), options);

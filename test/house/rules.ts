@@ -201,9 +201,8 @@ const EXCEPTIONS: Readonly<Record<string, readonly string[]>> = {
   ],
   'src/features/maps/store/snapshot.ts': ['../../../core/kernels/js/hash64.ts'],
   'src/features/maps/replication/exchange/packing.ts': ['node:zlib'],
-  // Jobs check JSON as actors do, and carry a thrown error as shards do. Both files have only pure functions.
-  'src/extensions/jobs/sender.ts': ['../actors/json.ts'],
-  'src/extensions/jobs/run.ts': ['../actors/json.ts', '../../features/shards/remote-error.ts'],
+  // Jobs carry a thrown error as shards do. That file has only pure functions.
+  'src/extensions/jobs/run.ts': ['../../features/shards/remote-error.ts'],
   'src/extensions/jobs/remote-worker.ts': ['../../features/shards/remote-error.ts'],
   // Shows which profile its Cluster chooses.
   'src/agent/settings/show.ts': ['../../core/protocol/base/tuning.ts'],

@@ -1,4 +1,5 @@
 import { bytesOf, jsonIn } from '../../core/util/bytes.ts';
+import { jsonText } from '../../core/util/json-text.ts';
 import { AS_IS, MS, readOptions } from '../../core/util/options.ts';
 import { dataArgument, msArgument, optionsArgument } from '../input/arguments.ts';
 import { type LeafRequest, parseMixed, piecesOf } from './request.ts';
@@ -47,7 +48,7 @@ export class LeafMap {
 
   /** Like set(), with the value serialized as JSON. getJson() reads it. */
   async setJson(key: string, value: unknown, options?: { readonly ttlMs?: number | undefined }): Promise<void> {
-    await this.set(key, bytesOf(JSON.stringify(value)), options);
+    await this.set(key, bytesOf(jsonText(value)), options);
   }
 
   /** Resolves with false when the key does not exist. */

@@ -1,4 +1,5 @@
 import { HearsayError } from '../../core/util/errors.ts';
+import { jsonText } from '../../core/util/json-text.ts';
 import type { ServiceStatus } from '../../features/registry/types.ts';
 import { stopped } from '../bridge/abort.ts';
 import type { LeafRequest, LeafService } from './request.ts';
@@ -41,7 +42,7 @@ export class LeafRegistration implements AsyncDisposable {
     this.name = service.name;
     this.port = service.port;
     // Keep a copy, because the service is sent again to each later core member.
-    this.#service = JSON.parse(JSON.stringify(service));
+    this.#service = JSON.parse(jsonText(service, 'service'));
     this.#ask = ask;
     this.#renewAll = renewAll;
     this.#forget = forget;

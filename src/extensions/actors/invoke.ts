@@ -1,9 +1,9 @@
 // One run of a method. It works on a parsed copy of the state, so a failure changes nothing.
 import { Buffer } from 'node:buffer';
+import { toJson } from '../../core/util/json-text.ts';
 import { isThenable, runInScope } from './chain.ts';
 import type { Deadline } from './deadline.ts';
 import type { Definition, Method } from './definition.ts';
-import { toJson } from './json.ts';
 import { MethodContext, type MethodHost } from './method-context.ts';
 import type { Run } from './run.ts';
 import type { StoredActor } from './store.ts';

@@ -1,7 +1,7 @@
 // The data of an actor's call and of its answer, both JSON (docs/internals/wire.md, "Actors").
 import { ERROR_CODES, type ErrorCode } from '../../core/util/errors.ts';
+import { toJson } from '../../core/util/json-text.ts';
 import { CallRefused } from './call-refused.ts';
-import { toJson } from './json.ts';
 
 /**
  * Maximum size of an actor's state, of a call and of a result, in bytes of JSON. Calls and results travel as calls to a

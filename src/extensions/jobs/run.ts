@@ -1,5 +1,5 @@
+import { toJson } from '../../core/util/json-text.ts';
 import { encodeThrown, textOfThrown } from '../../features/shards/remote-error.ts';
-import { toJson } from '../actors/json.ts';
 import type { JobContext, JobHandler } from './types.ts';
 import { ENDING, type Encoded, encodeResult } from './wire.ts';
 

@@ -1,7 +1,7 @@
 import { Buffer } from 'node:buffer';
 import { errorMessage } from '../../core/util/error-message.ts';
+import { toJson } from '../../core/util/json-text.ts';
 import { WatchedSignals } from '../../core/util/watched-signals.ts';
-import { toJson } from '../actors/json.ts';
 import type { SubmitSettings } from './arguments.ts';
 import { batched } from './batched.ts';
 import type { Channel } from './channel.ts';

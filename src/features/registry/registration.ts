@@ -2,6 +2,7 @@ import { socketHost } from '../../core/util/address.ts';
 import { bytesOf } from '../../core/util/bytes.ts';
 import { lacksDescriptors, NO_DESCRIPTORS } from '../../core/util/descriptors.ts';
 import { HearsayError } from '../../core/util/errors.ts';
+import { jsonText } from '../../core/util/json-text.ts';
 import { isIntegerWithin } from '../../core/util/numbers.ts';
 import type { Overrides } from '../../core/util/options.ts';
 import { type Check, Checker, planCheck } from './check.ts';
@@ -256,7 +257,7 @@ function checked(record: Omit<ServiceRecord, 'since' | 'status'>, since: number,
     problems.push(`weight: expected a whole number from 1 to ${WEIGHT_MAX}, got ${String(weight)}`);
   if (problems.length > 0) throw new HearsayError('ERR_ARGUMENT_INVALID', problems.join('; '));
   // Copy the tags and metadata, because the record is encoded again at each change of its status.
-  return { ...record, tags: [...tags], meta: JSON.parse(JSON.stringify(meta)), status: 'passing', since };
+  return { ...record, tags: [...tags], meta: JSON.parse(jsonText(meta, 'meta')), status: 'passing', since };
 }
 
 /** Throws ERR_ARGUMENT_INVALID. */
