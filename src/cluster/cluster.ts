@@ -529,7 +529,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
 
   /**
    * Returns the events as an async iterator, except 'rejoined', 'progress', 'error' and 'handle' (use on() for those).
-   * It buffers at most `capacity` events (default 1024) and 64 MiB of messages. Beyond that, the oldest events are
+   * It buffers up to 64 MiB, and at most `capacity` events if that is given. Beyond that, the oldest events are
    * dropped and counted in `dropped`. It ends when the cluster stops, the engine's thread is lost, or `signal` aborts.
    */
   events(

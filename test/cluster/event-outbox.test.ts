@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { EventOutbox } from '../../src/cluster/runtime/event-outbox.ts';
 import { MergedEvents } from '../../src/cluster/runtime/merge-events.ts';
 import type { GossipEvent, MemberInfo } from '../../src/core/protocol/base/types.ts';
-import { EventBuffer } from '../../src/core/util/event-buffer.ts';
+import { BUFFER_ENTRY_BYTES, EventBuffer } from '../../src/core/util/event-buffer.ts';
 import { parseAddress } from '../../src/core/util/parse-address.ts';
 import { STATUS } from '../../src/core/wire/constants.ts';
 
@@ -196,12 +196,18 @@ describe('merged events about members', () => {
 });
 
 describe('a buffer of events', () => {
+  it('is bounded also when its entries have no data', () => {
+    const buffer = new EventBuffer<number>(Number.MAX_SAFE_INTEGER, () => {});
+    for (let i = 0; i < 2 ** 18 + 5; i++) buffer.push(i);
+    expect(buffer.dropped).toBe(5);
+  });
+
   it('a full event buffer drops the oldest events and keeps the newest, however large it is', async () => {
     const buffer = new EventBuffer<number>(
       100,
       () => {},
-      (bytes) => bytes,
-      10,
+      (size) => 1000 * size - BUFFER_ENTRY_BYTES,
+      10_000,
     );
     for (const bytes of [4, 3, 3, 2]) buffer.push(bytes);
     expect(buffer.dropped).toBe(1);

@@ -53,11 +53,11 @@ export class EventStreams {
 export function consumerOf(source: string, clock: Clock, warn: Warn): Consumer {
   return {
     soon: (run) => clock.soon(run),
-    fellBehind: (capacity) =>
+    fellBehind: () =>
       warn(
         'HEARSAY_EVENTS_DROPPED',
-        { source, capacity },
-        `the loop that reads ${source} has fallen behind, so the oldest events are dropped and counted in \`dropped\`; read the state again, and speed the loop up or raise \`capacity\``,
+        { source },
+        `the loop that reads ${source} has fallen behind, so the oldest events are dropped and counted in \`dropped\`; read the state again, and speed the loop up`,
       ),
   };
 }

@@ -15,8 +15,6 @@ import { invalidValue } from './describe.ts';
  */
 
 const MS_MAX = 2 ** 31 - 1;
-/** Default capacity of events(). */
-const EVENT_BUFFER_DEFAULT = 1024;
 
 /** Validates a message or metadata, and returns it as bytes. */
 export function dataArgument(field: string, data: unknown): Uint8Array {
@@ -116,7 +114,7 @@ export function eventsArguments(options: unknown): {
   readonly signal: AbortSignal | undefined;
   readonly capacity: number;
 } {
-  const { signal, capacity = EVENT_BUFFER_DEFAULT } = optionsArgument(options, { signal: AS_IS, capacity: NUMBER });
+  const { signal, capacity = Number.MAX_SAFE_INTEGER } = optionsArgument(options, { signal: AS_IS, capacity: NUMBER });
   if (!isIntegerWithin(capacity, 1, Number.MAX_SAFE_INTEGER)) {
     throw invalidArgument(`capacity: expected a whole number from 1 up, got ${String(capacity)}`);
   }

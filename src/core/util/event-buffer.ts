@@ -1,14 +1,16 @@
 import { Fifo } from './fifo.ts';
 
 /** Default for `capacityBytes`. */
-const BUFFER_BYTES_MAX = 64 * 1024 * 1024;
+export const BUFFER_BYTES_MAX = 64 * 1024 * 1024;
+/** What an entry counts for beside its data, bytes. */
+export const BUFFER_ENTRY_BYTES = 256;
 
 /** @internal Hooks that let a buffer distinguish a slow consumer from one that has not had a chance to run yet. */
 export interface Consumer {
   /** Calls `run` after the consumer's promises have settled. */
   soon(run: () => void): void;
   /** Called when the buffer first drops an entry. */
-  fellBehind(capacity: number): void;
+  fellBehind(): void;
 }
 
 /** @internal What holds a buffer's entries. */
@@ -79,7 +81,7 @@ export class EventBuffer<T> implements AsyncIterableIterator<T> {
   #hasWarned = false;
 
   /**
-   * @internal `bytesOf` returns an entry's size, which counts towards `capacityBytes`. An empty buffer accepts an entry
+   * @internal `bytesOf` returns the size of an entry's data, which counts towards `capacityBytes`. An empty buffer accepts an entry
    * of any size.
    */
   constructor(
@@ -118,7 +120,8 @@ export class EventBuffer<T> implements AsyncIterableIterator<T> {
   }
 
   get #isOverfull(): boolean {
-    return this.#items.size > this.#capacity || (this.#items.size > 1 && this.#items.bytes > this.#capacityBytes);
+    const { size, bytes } = this.#items;
+    return size > this.#capacity || (size > 1 && bytes + size * BUFFER_ENTRY_BYTES > this.#capacityBytes);
   }
 
   #dropExcess(): void {
@@ -134,7 +137,7 @@ export class EventBuffer<T> implements AsyncIterableIterator<T> {
       this.dropped++;
       if (this.#hasWarned) continue;
       this.#hasWarned = true;
-      this.consumer?.fellBehind(this.#capacity);
+      this.consumer?.fellBehind();
     }
     this.#countSkipped();
   }

@@ -18,7 +18,7 @@ interface Entry {
  */
 export class MergedChanges {
   size = 0;
-  /** The bytes of the waiting values. */
+  /** The bytes of the waiting keys and values. */
   bytes = 0;
   /** The number of changes that were skipped. */
   skipped = 0;
@@ -116,6 +116,7 @@ export function idOf({ space, key, owner = '', node, value, previous }: MapChang
   return `${space} ${key.length} ${key}${part}`;
 }
 
-function bytesIn(change: MapChange | undefined): number {
-  return (change?.value ?? change?.previous)?.length ?? 0;
+/** The size of a change in a buffer. The old value of a key that is overwritten counts with the change before. */
+export function bytesIn({ key, value, previous }: MapChange): number {
+  return key.length + ((value ?? previous)?.length ?? 0);
 }

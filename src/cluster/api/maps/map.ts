@@ -7,7 +7,7 @@ import { EventBuffer } from '../../../core/util/event-buffer.ts';
 import { AS_IS, NUMBER, readOptions } from '../../../core/util/options.ts';
 import { PrefixIndex } from '../../../core/util/prefix-index.ts';
 import type { Counter, MapSet, MultiRegister } from '../../../features/maps/crdts.ts';
-import { MergedChanges } from '../../../features/maps/merged-changes.ts';
+import { bytesIn, MergedChanges } from '../../../features/maps/merged-changes.ts';
 import { NO_MAP } from '../../../features/maps/reconcile/port.ts';
 import type {
   ConflictHandler,
@@ -29,7 +29,6 @@ import type { Warn } from '../../events/logger.ts';
 import { checkEventNames, type EventNames } from '../../input/mistakes.ts';
 import { readStart, writeAtomically } from './atomic-file.ts';
 
-const BUFFER_DEFAULT = 1024;
 /** Timeout of an anti-entropy exchange with another member, ms. Normally the exchange ends by itself earlier. */
 const EXCHANGE_TIMEOUT_MS = 60_000;
 /** How long restore() waits for the comparison with other members, ms. */
@@ -51,9 +50,9 @@ export interface SubscribeOptions {
   /** Ends the iteration. */
   readonly signal?: AbortSignal | undefined;
   /**
-   * Maximum number of changes that are buffered for a slow consumer. Beyond that, it skips overwritten values. If
-   * that is not enough, the oldest changes are dropped with a warning. Both count in `dropped`. A `for await` loop
-   * whose body awaits nothing gets every change. Default 1,024.
+   * Maximum number of changes that are buffered for a slow consumer. Default: as many as fit into 64 MiB. A full buffer
+   * skips overwritten values. If that is not enough, the oldest changes are dropped with a warning. Both count in
+   * `dropped`. A `for await` loop whose body awaits nothing gets every change.
    */
   readonly capacity?: number | undefined;
 }
@@ -139,7 +138,7 @@ export class ClusterMap extends EventEmitter<ClusterMapEvents> {
     this.#map.set(key, value, options);
   }
 
-  /** Like set(), with the value serialized as JSON. getJson() reads it. */
+  /** Like set(), with the value as JSON, for getJson(). Throws for what JSON would lose, such as a Set or NaN. */
   setJson(key: string, value: unknown, options?: SetOptions): void {
     this.#map.setJson(key, value, options);
   }
@@ -232,7 +231,11 @@ export class ClusterMap extends EventEmitter<ClusterMapEvents> {
    */
   subscribe(options: SubscribeOptions = {}): EventBuffer<MapChange> {
     const forms = { prefix: AS_IS, signal: AS_IS, capacity: NUMBER };
-    const { prefix: given = '', signal, capacity = BUFFER_DEFAULT } = readOptions('map.subscribe()', options, forms);
+    const {
+      prefix: given = '',
+      signal,
+      capacity = Number.MAX_SAFE_INTEGER,
+    } = readOptions('map.subscribe()', options, forms);
     const prefix = String(given);
     if (!Number.isInteger(capacity) || capacity < 1) {
       throw new HearsayError(
@@ -247,7 +250,7 @@ export class ClusterMap extends EventEmitter<ClusterMapEvents> {
         this.#buffers.delete(prefix, buffer);
         signal?.removeEventListener('abort', close);
       },
-      ({ value }) => value?.length ?? 0,
+      bytesIn,
     );
     buffer.merging = () => new MergedChanges();
     buffer.consumer = consumerOf(`subscribe() of map ${JSON.stringify(this.name)}`, this.#clock, this.#warn);

@@ -27,7 +27,7 @@ describe('subscribe()', () => {
     const [reader, owner] = ['n0', 'n1'].map((name) => sim.cluster(name).map('m', { ownerTtlMs: 1000 }));
     for (let i = 0; i < 3000; i++) owner.own.set(`k${i}`, 'v');
     await sim.untilAsync(() => reader.stats.records === 3000, 10_000);
-    const changes = reader.subscribe();
+    const changes = reader.subscribe({ capacity: 1024 });
     let count = 0;
     void (async () => {
       for await (const _ of changes) {

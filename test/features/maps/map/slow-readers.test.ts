@@ -264,7 +264,7 @@ it('a member whose turns take 50 ms keeps up with 300 writes a second', LONG, as
 describe('a subscribe() loop that takes 20 ms a change', () => {
   async function withLoop() {
     const all = await pair();
-    const changes = all.reader.subscribe();
+    const changes = all.reader.subscribe({ capacity: 1024 });
     const { clock } = all.sim.node('reader').link;
     const [seen, values] = [mirror(), []];
     void (async () => {
