@@ -75,6 +75,7 @@ import { isLeaf, type LeafOptions } from './leaf/options.ts';
 import { type Member, toMember } from './members/member.ts';
 import { handleOf, type MemberHandle } from './members/member-reader.ts';
 import { MemberSnapshot } from './members/member-snapshot.ts';
+import { OwnMeta } from './members/own-meta.ts';
 import type { ClusterOptions, ClusterSettings } from './options.ts';
 import { ClusterParts } from './parts.ts';
 import type { Seeds } from './seeds/lookup.ts';
@@ -102,6 +103,7 @@ const BROADCAST_TIMEOUT_MS = 5000;
 export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDisposable {
   readonly #parts: ClusterParts;
   #snapshot: MemberSnapshot;
+  readonly #ownMeta = new OwnMeta();
   readonly #beforeLeave = new Set<() => void>();
   #leaving: Promise<void> | undefined;
   #shutdown: Promise<void> | undefined;
@@ -194,7 +196,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
     return this.#parts.bridge?.hello.name ?? this.#parts.settings.name;
   }
 
-  /** This node as the others see it. */
+  /** This node as a member. It shows the result of setTags() and setMeta() at once. */
   get self(): Member {
     const self = this.member(this.name);
     if (!self) throw stopped();
@@ -229,7 +231,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
    * `{ all: true }` also the dead and left ones that it remembers. Cheap: it reads shared memory.
    */
   members(options: { readonly all?: boolean | undefined } = {}): readonly Member[] {
-    return this.#snapshot.of(this.#parts.requireBridge().members(), options);
+    return this.#ownMeta.shownIn(this.#snapshot.of(this.#parts.requireBridge().members(), options));
   }
 
   /**
@@ -243,7 +245,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
   /** One member by name, whatever its status; undefined when this node does not know it. */
   member(name: string): Member | undefined {
     const info = typeof name === 'string' ? this.#parts.requireBridge().member(name) : undefined;
-    return info && toMember(info, this.name);
+    return info && this.#ownMeta.shown(toMember(info, this.name));
   }
 
   /**
@@ -398,8 +400,10 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
     );
   }
 
-  async #setMeta(meta: () => Uint8Array): Promise<boolean> {
-    return this.#parts.call('setMeta', meta(), BROADCAST_TIMEOUT_MS);
+  async #setMeta(read: () => Uint8Array): Promise<boolean> {
+    const meta = read();
+    if (this.isStopped) throw stopped();
+    return this.#ownMeta.during(meta, this.#parts.call('setMeta', meta, BROADCAST_TIMEOUT_MS));
   }
 
   /**

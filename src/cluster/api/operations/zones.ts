@@ -1,5 +1,6 @@
 import { HearsayError } from '../../../core/util/errors.ts';
 import { AS_IS } from '../../../core/util/options.ts';
+import { META_BYTES_MAX } from '../../../core/wire/constants.ts';
 import type { Tags } from '../../../core/wire/tags.ts';
 import { isZoneName, STARTED_TAG, ZONE_TAG, type ZoneTags, zoneOf } from '../../../core/wire/zone.ts';
 import type { ZoneLinkStatus } from '../../../features/layers/zones/index.ts';
@@ -130,8 +131,11 @@ function startedMs(member: Member): number {
  * is stored in the metadata and would be overwritten.
  */
 export function metaArgument(meta: unknown, self: Member): Uint8Array {
-  if (zoneOf(self.meta) === undefined) return new Uint8Array(dataArgument('meta', meta));
-  throw new HearsayError('ERR_ARGUMENT_INVALID', 'meta: this node has a zone, which is a tag; use setTags()');
+  if (zoneOf(self.meta) !== undefined)
+    throw new HearsayError('ERR_ARGUMENT_INVALID', 'meta: this node has a zone, which is a tag; use setTags()');
+  const bytes = dataArgument('meta', meta);
+  if (bytes.length <= META_BYTES_MAX) return new Uint8Array(bytes);
+  throw new HearsayError('ERR_META_TOO_LARGE', `meta: expected at most ${META_BYTES_MAX} bytes, got ${bytes.length}`);
 }
 
 /**
