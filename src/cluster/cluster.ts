@@ -21,6 +21,7 @@ import type { Shards, Singleton } from './api/calls/shards.ts';
 import type { ClusterMap } from './api/maps/map.ts';
 import type { MapRequest } from './api/maps/map-requests.ts';
 import type { ClusterMaps } from './api/maps/maps.ts';
+import { ignoreLoss } from './api/messages/send-queue.ts';
 import type { ClusterAdmin } from './api/operations/admin.ts';
 import type { ClusterKeys } from './api/operations/keys.ts';
 import { warnOfMissingAddon } from './api/operations/missing-addon.ts';
@@ -261,9 +262,12 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
   /**
    * Sends bytes to a member's program, as a 'message' event. `to` is a member, its name, or an "ip:port".
    *
-   * By default this is one datagram: it can get lost, and holds at most 65,501 bytes minus the overhead of names, label
-   * and encryption. Above about 1,400 bytes it is fragmented, and is lost if any fragment is. With `reliable`, a stream
-   * carries up to 20 MiB, and the call resolves once the data is written or rejects with ERR_STREAM_FAILED.
+   * To another living hearsay member, a stream carries up to 20 MiB, and the message arrives once. The call resolves
+   * when that member has the message, or cannot be reached. To any other receiver, the default is a datagram.
+   *
+   * With `reliable: true`, it always uses a stream, and rejects with ERR_STREAM_FAILED when that fails. With `reliable:
+   * false`, it is one datagram: it can get lost, and holds at most 65,501 bytes minus the overhead of names, label and
+   * encryption. Above about 1,400 bytes it is fragmented, and is lost if any fragment is.
    *
    * With `keys`, messages between hearsay members are protected against replay. This does not protect messages to and
    * from memberlist members, or to an "ip:port" that is no member's (SECURITY.md).
@@ -280,8 +284,20 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
     const { reliable, topic } = optionsArgument(options, { reliable: BOOLEAN, topic: AS_IS });
     const target = targetArgument('to', to);
     const isReliable = booleanArgument('reliable', reliable, false);
-    await this.#parts.send(target, framedArgument('data', data, topic), isReliable, topic !== undefined);
+    const [bytes, hasTopic] = [framedArgument('data', data, topic), topic !== undefined];
+    const member = reliable === undefined ? this.#linkedMember(target, hasTopic) : undefined;
+    if (member === undefined) await this.#parts.send(target, bytes, isReliable, hasTopic);
+    else await this.#parts.send(member, bytes, true, hasTopic).catch(ignoreLoss);
     if (typeof topic === 'string') this.#parts.pubSub.counters.sent(topic);
+  }
+
+  /** The name of the receiver of send(), if that is another living hearsay member. A topic needs a name as target. */
+  #linkedMember(target: string, hasTopic: boolean): string | undefined {
+    const isAddress = !hasTopic && target.includes(':') && !this.member(target);
+    const name = isAddress ? this.members().find((one) => one.address === target)?.name : target;
+    const { calls, settings } = this.#parts;
+    if (name === undefined || name === this.name || settings.tuning.extensions === false) return undefined;
+    return calls.mayReach(name) ? name : undefined;
   }
 
   /**

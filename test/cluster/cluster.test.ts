@@ -64,7 +64,7 @@ describe.each(['worker', 'inline'] as const)('a cluster with its engine on threa
     const tuning = { tcpTimeoutMs: 10_000 };
     const [a, b] = await startNodes(['a', 'b'], { thread, tuning });
     const first = nextEvent(b, 'message');
-    await a.send('b', 'small');
+    await a.send('b', 'small', { reliable: false });
     expect(await first).toMatchObject({ from: 'a', via: 'packet' });
     const second = nextEvent(b, 'message');
     const large = new Uint8Array(300_000).map((_, i) => i * 7);

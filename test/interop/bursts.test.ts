@@ -35,8 +35,9 @@ describe.runIf(process.platform === 'linux')('a burst on one core causes no susp
     { kind: 'broadcast', count: 10_000, delivered: 20_000, arrives: 'messages' },
     { kind: 'reliable', count: 2000, delivered: 0, arrives: 'messages' },
     { kind: 'set', count: 10_000, delivered: 0, arrives: 'keys' },
+    { kind: 'send', count: 10_000, delivered: 0, arrives: 'messages' },
     // Datagrams may be lost.
-    { kind: 'send', count: 10_000, delivered: 0, arrives: undefined },
+    { kind: 'datagram', count: 10_000, delivered: 0, arrives: undefined },
   ])('$count concurrent calls: $kind', async ({ kind, count, delivered, arrives }) => {
     const before = await ask(1);
     expect(await ask(0, { kind, count })).toMatchObject({ rejected: 0, delivered });

@@ -7,7 +7,7 @@ import { LONG } from '../../helpers/long.ts';
 /** Members n0, n1, ... and old0, old1, ... without topics. `heard` lists what each program receives. */
 async function together(count: number, oldCount = 0, options: SimulationOptions = {}) {
   const sim = new Simulation({ seed: 3, ...options });
-  const nodes = [...sim.addNodes(count, 'n'), ...sim.addNodes(oldCount, 'old', { lacks: ['topics'] })];
+  const nodes = [...sim.addNodes(count, 'n'), ...sim.addNodes(oldCount, 'old', { lacks: ['topics', 'links'] })];
   const clusters = nodes.map(({ name }) => sim.cluster(name));
   sim.joinAll();
   await sim.runAsync(5000);
@@ -25,7 +25,7 @@ async function together(count: number, oldCount = 0, options: SimulationOptions 
 describe('topics', () => {
   it('a message reaches only the subscribers of its topic, and one without a topic only the event', async () => {
     const { sim, first, heard } = await together(3);
-    await first.send('n1', 'one', { topic: 'a' });
+    await first.send('n1', 'one', { topic: 'a', reliable: false });
     await first.send('n1', '', { topic: 'b', reliable: true });
     await first.send('n0', 'self', { topic: 'a' });
     await first.send('n1', 'unheard', { topic: 'c' });
@@ -138,7 +138,9 @@ describe('topics', () => {
     const codeOf = (call: Promise<unknown>) => call.catch((error) => error.code);
     expect(await codeOf(first.send('old0', 'x', { topic: 'a' }))).toBe('ERR_TOPIC_UNSUPPORTED');
     expect(await codeOf(first.send('10.9.9.9:1', 'x', { topic: 'a' }))).toBe('ERR_MEMBER_UNKNOWN');
-    expect(await codeOf(first.send('n1', new Uint8Array(65_000), { topic: 'a' }))).toBe('ERR_MESSAGE_TOO_LARGE');
+    expect(await codeOf(first.send('n1', new Uint8Array(65_000), { topic: 'a', reliable: false }))).toBe(
+      'ERR_MESSAGE_TOO_LARGE',
+    );
     for (const topic of ['', 'é'.repeat(128), '\ud800', 7 as never]) {
       expect(await codeOf(first.broadcast('x', { topic }))).toBe('ERR_ARGUMENT_INVALID');
       expect(() => first.subscribe(topic, () => {})).toThrow(/topic: expected a text of 1 to 255 bytes/);

@@ -4,8 +4,8 @@ import { LONG } from '../../helpers/long.ts';
 import { listen, range, scene, stamped } from './scene.ts';
 
 const SENDS = {
-  packet: (cluster) => cluster.send('n0', 'x'),
-  link: (cluster) => cluster.send('n0', 'x', { reliable: true }),
+  packet: (cluster) => cluster.send('n0', 'x', { reliable: false }),
+  link: (cluster) => cluster.send('n0', 'x'),
   broadcast: (cluster) => cluster.broadcast('x', { ack: false }),
   topic: (cluster) => cluster.broadcast('x', { topic: 't', ack: false }),
 };
@@ -47,6 +47,31 @@ describe.each(Object.entries(SENDS))('messages by %s', (_, send) => {
     expect(seen).toMatchObject({ n2: left, n3: left, n4: ['message', 'dead'] });
     expect(seen.n1.slice(-3)).toEqual(['leave', 'join', 'message']);
   });
+});
+
+it('a blocked program gets each send() of a member that restarts meanwhile', async () => {
+  const { sim, clusters } = await scene(3);
+  let count = 0;
+  clusters[0].on('message', () => count++);
+  sim.block('n0', 3000);
+  await chatter(sim, [clusters[1]], SENDS.link);
+  sim.crash('n1', { closeSockets: true });
+  sim.restart('n1');
+  await sim.cluster('n1').join(['n0']);
+  await chatter(sim, [sim.cluster('n1')], SENDS.link);
+  await sim.runAsync(4000);
+  expect(count).toBe(20);
+});
+
+// Guarantee call-2
+it('under packet loss, each send() arrives once', async () => {
+  const { sim, clusters } = await scene(2);
+  const got = [];
+  clusters[0].on('message', ({ data }) => got.push(data[0]));
+  sim.network.options.loss = 0.05;
+  for (const i of range(200)) await clusters[1].send('n0', Uint8Array.of(i));
+  await sim.runAsync(1000);
+  expect(got).toEqual(range(200));
 });
 
 // Guarantee topic-3

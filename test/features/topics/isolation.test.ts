@@ -53,10 +53,10 @@ describe.each(Object.entries(VERBS))('%s()', (verb, send) => {
     const [sender, blocked] = clusters;
     const lost = [];
     blocked.on('zoneUnreachable', (zone) => lost.push(zone)).subscribe('t', () => {});
-    await sender.send('n1', 'x');
+    await sender.send('n1', 'x', { reliable: false });
     await sim.runAsync(100);
     sim.block('n1', 12_000);
-    for (let i = 0; i < EVENT_LIMITS.messages + 100; i++) void sender.send('n1', 'x');
+    for (let i = 0; i < EVENT_LIMITS.messages + 100; i++) void sender.send('n1', 'x', { reliable: false });
     await send(sender, 't', 'x');
     await sim.runAsync(1000);
     sim.crash('n2');

@@ -12,6 +12,7 @@ cluster.on('message', () => messages++);
 const CALLS = {
   broadcast: async (i) => (await cluster.broadcast(`key-${i}`)).delivered,
   send: (i) => cluster.send('b', `key-${i}`),
+  datagram: (i) => cluster.send('b', `key-${i}`, { reliable: false }),
   reliable: (i) => cluster.send('b', `key-${i}`, { reliable: true }),
   set: (i) => void map.set(`key-${i}`, 'value'),
 };

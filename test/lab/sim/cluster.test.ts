@@ -229,7 +229,7 @@ describe('virtual time', () => {
 function chat(cluster: Cluster, log: (line: string) => void): void {
   cluster.on('message', async ({ from, data, via }) => {
     log(`${cluster.name} < ${from} ${textOf(data)}`);
-    if (via === 'packet') return;
+    if (via !== 'broadcast') return;
     await cluster.ping(from).catch(() => log(`${cluster.name} lost ${from}`));
     await cluster.send(from, `${cluster.name} agrees`).catch(() => log(`${cluster.name} cannot reach ${from}`));
   });

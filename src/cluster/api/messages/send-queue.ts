@@ -54,6 +54,14 @@ interface CallQueue {
 const BROADCASTS = 'broadcast';
 const UNLIMITED = Number.POSITIVE_INFINITY;
 
+/** The errors of a send() whose receiver or sender has gone since the call. */
+const LOSSES: readonly string[] = ['ERR_STREAM_FAILED', 'ERR_MEMBER_UNKNOWN', 'ERR_CLUSTER_STOPPED'];
+
+/** Rethrows any other error. Programs do not await each send(), so a rejection would end the sender too. */
+export function ignoreLoss(error: unknown): void {
+  if (!LOSSES.includes((error as HearsayError).code)) throw error;
+}
+
 /** The engine, as the queue sees it. */
 export type SendPort = Pick<Bridge, 'call' | 'barrier'>;
 
