@@ -153,7 +153,9 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
    * others can join, and it keeps trying its seeds. (With `requireJoin: true` it rejects with ERR_JOIN_FAILED
    * instead.) Listeners that are added right after start() also get the events of the first join.
    *
-   * Rejects with ERR_CONFIG_INVALID, ERR_BIND_FAILED, ERR_BACKEND_UNAVAILABLE or ERR_ABORTED.
+   * Rejects with ERR_NAME_CONFLICT when a live member has this name, and with ERR_JOIN_FAILED when no seed accepts the
+   * node and most have other keys. Also rejects with ERR_CONFIG_INVALID, ERR_BIND_FAILED, ERR_BACKEND_UNAVAILABLE or
+   * ERR_ABORTED.
    */
   static async start(options?: ClusterOptions<Seeds, PartialLogger>): Promise<Cluster>;
   static async start(

@@ -234,6 +234,10 @@ it(
     expect(await restart(OLD, stale.address)).toEqual([2, OLD]);
     expect(await restart(NEXT, stale.address), 'settings that are ahead of the rotation').toEqual([2, OLD]);
     expect(await restart(NEXT, rotated.address)).toEqual([2, NEXT]);
-    expect(await restart(OLD, stale.address), 'settings with the retired key').toEqual([1, NEXT]);
+    const settings = machine.write('settings.json', `{ "keys": ["${OLD}"] }`);
+    const flags = ['--keys-file', keysFile, '--config', settings, '--join', stale.address];
+    const retired = await machine.run(['agent', '--name', 'b', '--bind', '127.0.0.1:0', '--http', '0', ...flags]);
+    expect(retired).toMatchObject({ code: 1, output: expect.stringContaining('the seeds refuse this node') });
+    expect(JSON.parse(readFileSync(keysFile, 'utf8'))).toEqual([NEXT]);
   },
 );

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { nextEvent, startNode, startNodes, untilMembers } from '../helpers/clusters.ts';
+import { startNode, startNodes, untilMembers } from '../helpers/clusters.ts';
 import { LONG } from '../helpers/long.ts';
 
 // Guarantee member-3
@@ -20,13 +20,6 @@ it('a second process with the name of a living member is refused, and the member
     startNode('b', { profile: 'fast', seeds: [a?.self.address ?? ''], requireJoin: true }),
   ).rejects.toMatchObject({ code: 'ERR_NAME_CONFLICT' });
   expect(a?.member('b')).toMatchObject({ address, status: 'alive' });
-});
-
-it('a process whose name is taken gets a conflict event with the address of the other one', LONG, async () => {
-  const [a, b] = await startNodes(['a', 'b'], { profile: 'fast' });
-  const second = await startNode('b', { profile: 'fast', seeds: [a?.self.address ?? ''] });
-  const { other } = await nextEvent(second, 'conflict');
-  expect(other).toBe(b?.self.address);
 });
 
 it('start() with requireJoin rejects when a seed answers but does not accept the node as a member', LONG, async () => {

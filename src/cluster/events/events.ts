@@ -99,7 +99,10 @@ export interface ClusterEventMap {
    * read it (MemberReader).
    */
   handle: [handle: MemberHandle];
-  /** The node has ended, because its thread or socket is gone. The `code` is stable (docs/errors.md). */
+  /**
+   * The node has ended, because its thread or socket is gone, or because an older process has its name. The `code` is
+   * stable (docs/errors.md).
+   */
   error: [error: Error];
 }
 

@@ -2,6 +2,7 @@ import type { LinkOwner } from '../../core/driver/links/peer-links.ts';
 import type { NodeDriver } from '../../core/driver/node-driver.ts';
 import type { Rejoiner } from '../../core/driver/rejoiner.ts';
 import type { GossipEvent, RowEventName } from '../../core/protocol/base/types.ts';
+import type { HearsayError } from '../../core/util/errors.ts';
 import { STATUS } from '../../core/wire/constants.ts';
 import { Keyring } from '../../core/wire/keyring.ts';
 import type { RuntimeSink } from '../bridge/bridge.ts';
@@ -11,6 +12,7 @@ import { type ClusterStats, statsOfEngine } from '../bridge/stats.ts';
 import { Absences } from './absences.ts';
 import { type CommandDriver, CommandRunner } from './command-runner.ts';
 import { type EventLimits, EventOutbox } from './event-outbox.ts';
+import { Namesake } from './namesake.ts';
 import type { OperatorWarnings } from './operator-warnings.ts';
 
 /** What differs between a real node and a simulated one. */
@@ -28,6 +30,8 @@ export interface CoreParts extends Pick<CommandDriver, 'clock' | 'pool' | 'resol
   readonly packets: ClusterStats['packets'];
   /** See Bridge.hasProgram(). */
   hasProgram?(member: string): boolean;
+  /** Ends the node, with the 'error' event. */
+  fail(error: HearsayError): void;
   transportStats(): Omit<ClusterStats['transport'], 'faults'>;
 }
 
@@ -37,6 +41,7 @@ export class RuntimeCore {
   readonly #parts: CoreParts;
   readonly #outbox: EventOutbox;
   readonly #absences: Absences;
+  readonly #namesake: Namesake;
   readonly #stopFollowingKeys: () => void;
   /** Events of the engine in this turn. */
   #events: RuntimeEvent[] = [];
@@ -72,13 +77,18 @@ export class RuntimeCore {
       renewLeases: (request) => driver.renewLeases(request),
       watchGaps: () => this.#absences.watch(),
       stats: () => this.#stats(),
-      leaving: () => parts.rejoiner.stop(),
+      leaving: () => {
+        parts.rejoiner.stop();
+        this.#namesake.stop();
+      },
     });
+    this.#namesake = new Namesake({ clock, commands: this.commands, fail: parts.fail });
   }
 
   stop(): void {
     this.#stopFollowingKeys();
     this.#absences.stop();
+    this.#namesake.stop();
     this.commands.close();
   }
 
@@ -122,6 +132,7 @@ export class RuntimeCore {
     this.#parts.rejoiner.onEvent(event);
     if (event.type === 'dead' || event.type === 'leave')
       this.#events.push(fenceEvent('hold', event.member.name, LANE.program));
+    if (event.type === 'conflict') this.#namesake.onConflict(event);
     this.#absences.onEvent(event);
   }
 

@@ -44,11 +44,12 @@ import type { CommandRunner } from './command-runner.ts';
 import { RuntimeCore } from './core.ts';
 import { engineConfig } from './engine-config.ts';
 import { runMapCommands } from './map-commands.ts';
+import { nameTaken } from './namesake.ts';
 import { openTransport } from './open-transport.ts';
 import { OperatorWarnings } from './operator-warnings.ts';
 import { PoolJobs } from './pool-jobs.ts';
 import { REFUSED, SerfPool } from './serf-pool.ts';
-import { joinFailed } from './targets.ts';
+import { assertKeysAccepted, joinFailed } from './targets.ts';
 
 /** Pause between two join attempts, which are repeated until `joinTimeoutMs` has passed. */
 const JOIN_RETRY = { firstMs: 100, maxMs: 1000 };
@@ -124,7 +125,7 @@ export class NodeRuntime {
       turn: () => this.#driver.handlePackets(),
       stream: (connection) => this.#driver.accept(connection),
       isMember: (ip) => this.#engine.isMemberHost(this.#now(), ip),
-      error: (error) => this.#fail(error),
+      error: (error) => this.#fail(transportFailed(error)),
       fault: (error) => this.#operatorWarnings.noteFault(error),
       unreachable: (to) => this.#driver.unreachable(to),
     };
@@ -178,6 +179,7 @@ export class NodeRuntime {
         transportStats: () => transport.stats,
         handOver: (link, connection) => backend.name === 'native' && this.#handOver(link, connection),
         stop: () => this.stop(),
+        fail: (error) => this.#fail(error),
       });
       this.#driver.turn((now) => this.#engine.start(now));
       const { seeds } = this.#rejoiner;
@@ -272,14 +274,10 @@ export class NodeRuntime {
     if (this.#stopped) throw stopped();
   }
 
-  /** The transport is broken, so the node ends. A running start() rejects with the same error. */
-  #fail(cause: Error): void {
+  /** Ends the node. A running start() rejects with the same error. */
+  #fail(error: HearsayError): void {
     if (this.#stopped) return;
-    this.#failure = new HearsayError(
-      'ERR_TRANSPORT_FAILED',
-      `the node has stopped because its transport failed: ${cause.message}; start a new cluster`,
-      { cause },
-    );
+    this.#failure = error;
     void this.stop();
     if (this.#hello) this.#sink.error(this.#failure);
   }
@@ -411,7 +409,7 @@ export class NodeRuntime {
     commands: CommandRunner,
     requireJoin: boolean,
   ): Promise<JoinOutcome> {
-    const { name, naming, seeds } = settings;
+    const { name, seeds } = settings;
     const untilMs = this.#now() + settings.joinTimeoutMs;
     const [first, answered] = await new Promise<[JoinOutcome, readonly Address[]]>((resolve) =>
       watch.start((...result) => resolve(result)),
@@ -421,14 +419,9 @@ export class NodeRuntime {
     const outcome = isWaiting && (await this.#joinUntil(untilMs, seeds, commands)) ? { ...first, joined: 1 } : first;
     const { joined, problems, onlySelf } = outcome;
     const { nameConflict } = this.#operatorWarnings;
-    // A conflict over the default name (the host name) throws even without `requireJoin`. Cluster.start() catches the
-    // error and tries again with a longer name.
-    if (nameConflict && (requireJoin || (naming === 'host' && !this.#hooks.transport))) {
-      throw new HearsayError(
-        'ERR_NAME_CONFLICT',
-        `name: the node at ${nameConflict} also has the name ${JSON.stringify(name)}; give each node its own name`,
-      );
-    }
+    // If that is the default name (the host name), Cluster.start() tries again with a longer one.
+    if (nameConflict) throw nameTaken(name, nameConflict);
+    if (joined === 0) assertKeysAccepted(problems);
     if (await this.#pool?.isRefused()) {
       if (requireJoin) throw new HearsayError('ERR_JOIN_FAILED', REFUSED);
       return { ...outcome, joined: 0 };
@@ -467,4 +460,9 @@ export class NodeRuntime {
     }
     return false;
   }
+}
+
+function transportFailed(cause: Error): HearsayError {
+  const text = `the node has stopped because its transport failed: ${cause.message}; start a new cluster`;
+  return new HearsayError('ERR_TRANSPORT_FAILED', text, { cause });
 }

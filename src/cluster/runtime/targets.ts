@@ -1,4 +1,5 @@
 import type { JoinProblem } from '../../core/driver/seed-watch.ts';
+import { isKeyProblem, ONLY_WE_ENCRYPT } from '../../core/driver/stream-problems.ts';
 import type { Address } from '../../core/util/address.ts';
 import { HearsayError } from '../../core/util/errors.ts';
 import { parseAddress } from '../../core/util/parse-address.ts';
@@ -29,4 +30,18 @@ export function formatProblems(problems: readonly JoinProblem[]): string {
 export function joinFailed(seeds: readonly string[], problems: readonly JoinProblem[]): HearsayError {
   const reasons = problems.length > 0 ? formatProblems(problems) : `${seeds.join(', ')}: this is the node itself`;
   return new HearsayError('ERR_JOIN_FAILED', `no seed answered. ${reasons}`);
+}
+
+/**
+ * For a node that no seed has accepted: throws ERR_JOIN_FAILED when most seeds have other keys. Fewer may be strays,
+ * beside seeds of our cluster that are not running yet.
+ */
+export function assertKeysAccepted(problems: readonly JoinProblem[]): void {
+  const refusals = problems.filter(({ why }) => isKeyProblem(why));
+  if (2 * refusals.length <= problems.length) return;
+  const keys = refusals.every(({ why }) => why === ONLY_WE_ENCRYPT) ? "'none'" : "['<the key of the cluster>']";
+  throw new HearsayError(
+    'ERR_JOIN_FAILED',
+    `keys: the seeds refuse this node. ${formatProblems(refusals)}. To join their cluster, start it with { keys: ${keys} }`,
+  );
 }

@@ -12,7 +12,7 @@ const BY_CODE: Readonly<Record<string, string>> = {
 export const NO_ANSWER = 'it closed the connection without an answer, as a node with another `label` does';
 const OTHER_KEYS = 'it uses other `keys`';
 const ONLY_IT_ENCRYPTS = 'it encrypts, and this node has no `keys`';
-const ONLY_WE_ENCRYPT = 'it does not encrypt, and this node does';
+export const ONLY_WE_ENCRYPT = 'it does not encrypt, and this node does';
 
 /** The reason for an error of the transport. */
 export function whyFailed(error: Error): string {

@@ -58,7 +58,13 @@ export type ProtocolEvent =
   | MemberEvent
   /** A placeholder for `count` member events of one type. Read them as the next entries of `config.memberLog`. */
   | { readonly type: 'logged'; readonly count: number }
-  | { readonly type: 'conflict'; readonly member: MemberInfo; readonly other: Address }
+  | {
+      readonly type: 'conflict';
+      readonly member: MemberInfo;
+      readonly other: Address;
+      /** In a conflict about our own name: when the other process started, if it announces that. */
+      readonly otherStartedMs?: number;
+    }
   | {
       readonly type: 'message';
       /** Name of the sender; '' when it is not (or not yet) a known member. */

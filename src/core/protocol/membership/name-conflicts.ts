@@ -1,3 +1,4 @@
+import { readStart } from '../../kernels/arenas/profile.ts';
 import { type Address, sameEndpoint } from '../../util/address.ts';
 import { LEAP_MAX, MESSAGE, STATUS } from '../../wire/constants.ts';
 import type { Dissemination } from '../gossip/dissemination.ts';
@@ -7,8 +8,8 @@ import type { RecordView } from '../table/record-view.ts';
 export const INCARNATION_MAX = 0xffffffff;
 
 export interface NameConflictWatcher {
-  /** Another member lists our name at the address `other`, with this incarnation and STATUS. */
-  onOwnName(nowMs: number, other: Address, incarnation: number, status: number): void;
+  /** Another member lists our name at the address `other`, with this incarnation, STATUS and start (or 0). */
+  onOwnName(nowMs: number, other: Address, incarnation: number, status: number, startedMs: number): void;
   /** A living member is reported at another address, with a higher incarnation. */
   onMoved(nowMs: number, slot: number, other: Address): void;
 }
@@ -62,7 +63,8 @@ export class NameConflicts {
   report(record: RecordView, status: number): void {
     const other = record.address(this.#context.config.address.port);
     const incarnation = this.#incarnationIn(record);
-    this.#reports.push((nowMs) => this.watcher?.onOwnName(nowMs, other, incarnation, status));
+    const startedMs = record.startAt < 0 ? 0 : readStart(record.bytes, record.startAt);
+    this.#reports.push((nowMs) => this.watcher?.onOwnName(nowMs, other, incarnation, status, startedMs));
   }
 
   /** Runs the queued calls to `watcher`. Call this after all membership changes have been applied. */

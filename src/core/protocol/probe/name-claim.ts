@@ -59,6 +59,8 @@ export class NameClaim implements Waiting {
   #stage: number = STAGE.settled;
   /** The other address at which our name is known. */
   #other: Address | undefined;
+  /** When the process at that address started; 0 if that is unknown. */
+  #otherStartedMs = 0;
   /** The highest incarnation that others know for our name. */
   #incarnation = 0;
   #seqNo = 0;
@@ -89,7 +91,7 @@ export class NameClaim implements Waiting {
   }
 
   /** Called when a member reports our name at another address, as alive or as dead. */
-  onContested(nowMs: number, other: Address, incarnation: number, status: number): void {
+  onContested(nowMs: number, other: Address, incarnation: number, status: number, startedMs: number): void {
     // If our previous process is known as dead, a claim is needed only when some member runs memberlist. hearsay lets a
     // dead member return at any address, but memberlist reserves the name for the old address for half a minute or
     // longer.
@@ -99,6 +101,7 @@ export class NameClaim implements Waiting {
     this.#incarnation = Math.max(this.#incarnation, incarnation);
     if (this.#isUndecided) return;
     this.#isDead = isDead;
+    this.#otherStartedMs = startedMs;
     if (this.#empty !== undefined && sameEndpoint(this.#empty, other)) this.#end(nowMs);
     else if (this.#stage === STAGE.settled || nowMs - this.#answeredMs >= ASK_AGAIN_MS) this.#ask(nowMs, other);
   }
@@ -123,7 +126,8 @@ export class NameClaim implements Waiting {
     this.#stopAsking();
     const { members } = this.#context;
     const other = this.#other as Address;
-    this.#context.emit({ type: 'conflict', member: members.info(members.selfSlot), other });
+    const start = this.#otherStartedMs > 0 && { otherStartedMs: this.#otherStartedMs };
+    this.#context.emit({ type: 'conflict', member: members.info(members.selfSlot), other, ...start });
     this.#decide(nowMs, STAGE.taken);
   }
 

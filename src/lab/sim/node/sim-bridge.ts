@@ -112,6 +112,7 @@ export class SimBridge implements Bridge {
       transportStats: () => node.traffic,
       handOver: (link, connection) => this.#handOver(link, connection),
       stop: async () => this.#stop(),
+      fail: (error) => this.#post(() => sink.error(error)),
     });
     this.#links = new HandedLinks({
       clock: environment.clock,

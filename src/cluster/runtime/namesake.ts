@@ -1,0 +1,62 @@
+import type { GossipEvent } from '../../core/protocol/base/types.ts';
+import { formatAddress } from '../../core/util/address.ts';
+import type { Clock } from '../../core/util/clock.ts';
+import { HearsayError } from '../../core/util/errors.ts';
+import type { CommandRunner } from './command-runner.ts';
+
+/** The pause before each look at the other process, ms. One that is only starting has ended itself by then. */
+const LOOK_MS = 1000;
+/** The other process counts as gone after this many unanswered pings. */
+const PINGS = 3;
+
+interface NamesakePort {
+  readonly clock: Clock;
+  readonly commands: Pick<CommandRunner, 'call' | 'joinAddresses'>;
+  fail(error: HearsayError): void;
+}
+
+export function nameTaken(name: string, other: string): HearsayError {
+  return new HearsayError(
+    'ERR_NAME_CONFLICT',
+    `name: the running node at ${other} already has the name ${JSON.stringify(name)}. Stop that node first, or give each node its own name, as in { name: \`${name}-\${crypto.randomUUID()}\` }`,
+  );
+}
+
+/** Settles a conflict with another live process of this node's name: the one that started later ends. */
+export class Namesake {
+  readonly #port: NamesakePort;
+  #cancel: (() => void) | undefined;
+  #isStopped = false;
+
+  constructor(port: NamesakePort) {
+    this.#port = port;
+  }
+
+  onConflict({ member, other, otherStartedMs }: Extract<GossipEvent, { readonly type: 'conflict' }>): void {
+    if (otherStartedMs === undefined || member.startedMs === 0) return;
+    const { commands, fail } = this.#port;
+    const address = formatAddress(other);
+    const isYounger =
+      member.startedMs === otherStartedMs ? formatAddress(member.address) > address : member.startedMs > otherStartedMs;
+    const ping = (left: number): void =>
+      this.#later(() =>
+        commands.call('ping', member.name, address).then(
+          () => this.#isStopped || fail(nameTaken(member.name, address)),
+          () => left > 1 && ping(left - 1),
+        ),
+      );
+    if (isYounger) ping(PINGS);
+    // The other members do not pass on a second address of a name, so the younger process may not know of this one.
+    else this.#later(() => commands.joinAddresses([other]));
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    this.#cancel?.();
+  }
+
+  #later(run: () => unknown): void {
+    this.#cancel?.();
+    if (!this.#isStopped) this.#cancel = this.#port.clock.after(LOOK_MS, run);
+  }
+}
