@@ -173,6 +173,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
     const loading = import('./api/large-parts.ts');
     loading.catch(() => undefined);
     parts.bridge = await startRuntime(resolved, parts.sink(), parts.lookups, signal);
+    parts.watchExit();
     const { MapPort, ...largeParts } = await loading.catch((error: unknown) =>
       cluster.stop().then(() => Promise.reject(error)),
     );
@@ -613,7 +614,10 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
     return exitOnSignals(this, () => this.shutdown(options));
   }
 
-  /** Stops at once without announcing a leave, so the other members must detect the failure. Safe to call twice. */
+  /**
+   * Sends the waiting messages and writes of maps, and stops without announcing a leave, so the other members must
+   * detect the failure. Safe to call twice.
+   */
   stop(): Promise<void> {
     return this.#parts.stop();
   }

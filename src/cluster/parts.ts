@@ -36,6 +36,7 @@ import { LinkLane } from './events/link-lane.ts';
 import { type Logger, type Warn, warn } from './events/logger.ts';
 import { perMessage, type TopicBatch } from './events/topic-batch.ts';
 import type { ClusterSettings } from './options.ts';
+import { sendAtExit } from './start/last-writes.ts';
 
 /** The lanes of the messages that arrive on links. They follow those of the engine's events. */
 const LINK_LANE = LANE.program + 1;
@@ -95,6 +96,7 @@ export class ClusterParts {
   readonly #cluster: Owner;
   readonly #warnings = new WarningLog();
   #mapPort: MapPort | undefined;
+  #forgetExit: (() => void) | undefined;
   /** The unreachable zones, for maps that are opened later. */
   readonly #lostZones = new Set<string>();
   readonly #leafRequests: LeafRequestHandler;
@@ -243,6 +245,21 @@ export class ClusterParts {
     return isReliable ? this.calls.send(target, bytes, hasTopic, toEngine) : toEngine(bytes);
   }
 
+  /** Makes the exit of the process send what stop() would send. */
+  watchExit(): void {
+    this.#forgetExit = sendAtExit(() => {
+      this.#sendLast();
+      return this.bridge?.exiting?.();
+    });
+  }
+
+  /** Passes the waiting messages and writes of maps to the engine. */
+  #sendLast(): void {
+    this.sendQueue.flush();
+    this.#mapPort?.sendLast();
+    this.calls.writeNow();
+  }
+
   stop(): Promise<void> {
     this.stopping ??= this.#stop();
     return this.stopping;
@@ -255,7 +272,7 @@ export class ClusterParts {
     this.shards.stop();
     this.openPubSub?.subscriptions.calls.beginEnd(this.warnOfFailure);
     this.openPubSub?.stop();
-    this.sendQueue.flush();
+    this.#sendLast();
     this.calls.stop();
     this.#mapPort?.pushLinks?.stop();
     this.maps?.stop();
@@ -264,6 +281,7 @@ export class ClusterParts {
     this.lastStats.catch(() => undefined);
     await bridge.call('stop').catch(() => undefined);
     this.lookups.abort();
+    this.#forgetExit?.();
     await bridge.close();
     await this.#slices.finish();
     this.dispatch.held.flush();

@@ -80,3 +80,34 @@ test.each(['INTEROP_EARLIER', 'INTEROP_PREVIOUS', 'INTEROP_RELEASED'])(
     expect((await old.stats()).engine.refutations).toBe(0);
   },
 );
+
+test('a default send(), and the last writes before stop(), reach a member of the latest release', async () => {
+  const released = await importRelease('INTEROP_LATEST');
+  const options = { bind: '127.0.0.1:0', keys: [new Uint8Array(32).fill(1)] };
+  const old: Cluster = await released.Cluster.start({ name: 'old', ...options });
+  const ours = await Cluster.start({ name: 'new', seeds: [old.self.address], requireJoin: true, ...options });
+  cleanup.add(() => Promise.all([old.stop(), ours.stop()]));
+  const got: string[] = [];
+  for (const cluster of [old, ours]) {
+    cluster.on('message', ({ from, data }) => got.push(`${from} ${textOf(data)}`));
+    cluster.subscribe('t', ({ from, data }) => void got.push(`${from} ${textOf(data)}`));
+  }
+  for (const [from, to] of [
+    [ours, old],
+    [old, ours],
+  ] as const) {
+    await from.send(to.name, 'plain');
+    await from.send(to.name, 'topic', { topic: 't' });
+  }
+  await expect
+    .poll(() => got.sort(), { timeout: 20_000 })
+    .toEqual(['new plain', 'new topic', 'old plain', 'old topic']);
+
+  const [theirs, map] = [old.map('m'), ours.map('m')];
+  await vi.waitUntil(() => map.peers.length === 1, { timeout: 20_000 });
+  await map.synced();
+  map.set('small', 'x');
+  map.set('large', 'x'.repeat(30_000));
+  await ours.stop();
+  await expect.poll(() => theirs.size, { timeout: 20_000 }).toBe(2);
+});

@@ -64,6 +64,8 @@ export interface RuntimeCommands {
     answer: KeyRotation;
   };
   surveyKeys: { args: []; answer: KeySurvey };
+  /** Sends what the engine still holds, and answers when the writes of maps have arrived, or after a short time. */
+  sendLast: { args: []; answer: undefined };
   stop: { args: []; answer: undefined };
 }
 export type RuntimeCommandName = keyof RuntimeCommands;
@@ -115,6 +117,8 @@ export interface Bridge {
   drivePeerLinks(commands: readonly LinkCommand[]): void;
   /** Commands of the replicated maps. Their results are events. */
   driveMaps(commands: readonly MapCommand[]): void;
+  /** Runs `sendLast` while the process exits. An engine on another thread sets the returned flag when it is done. */
+  exiting?(): Int32Array | undefined;
   /** Calls `run` when the command `barrier` would answer. */
   barrier(run: () => void): void;
   /** Calls `run` in the next iteration of the event loop. If this method is absent, the clock's soon() is used. */

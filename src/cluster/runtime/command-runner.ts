@@ -5,6 +5,7 @@ import type { GossipEngine } from '../../core/protocol/engine.ts';
 import type { LayerStep } from '../../core/protocol/layer-runner/layers.ts';
 import { type Address, formatAddress } from '../../core/util/address.ts';
 import type { Clock } from '../../core/util/clock.ts';
+import { within } from '../../core/util/deadline.ts';
 import { invalidArgument } from '../../core/util/error-helpers.ts';
 import { HearsayError } from '../../core/util/errors.ts';
 import { STATUS } from '../../core/wire/constants.ts';
@@ -14,6 +15,7 @@ import { callLayer } from '../../features/layers/call.ts';
 import type { LeafUnicast } from '../../features/layers/leaves/index.ts';
 import { DELIVERY } from '../../features/layers/leaves/message.ts';
 import { deliveryError } from '../../features/layers/leaves/unicast.ts';
+import { maps } from '../../features/layers/maps.ts';
 import { isFullyEncrypted } from '../../features/layers/messages/key-steps.ts';
 import type { TopicUnicast } from '../../features/layers/messages/messages.ts';
 import { topics } from '../../features/layers/topics/index.ts';
@@ -38,6 +40,9 @@ export const CONFLICT_CHECKS_MAX = 3;
 /** First and last delay between the checks whether other members see this node, ms. The delay doubles each time. */
 const SEEN_PAUSE_MS = 10;
 const SEEN_PAUSE_MAX_MS = 1280;
+
+/** How long a node that ends waits for the last writes of its maps to arrive, ms. */
+const LAST_PUSHES_MS = 1000;
 
 /** What the commands need from their RuntimeCore. */
 export interface CommandDriver {
@@ -286,12 +291,30 @@ export class CommandRunner {
       throw new HearsayError('ERR_KEY_NOT_FOUND', `keys.change: this node has no key ${key}; add the key first`);
     },
     surveyKeys: async () => surveyKeys(this.#keyPort()),
+    sendLast: async () => void (await this.#sendLast()),
     stop: async () => {
-      for (const hasTopic of this.#trees)
-        this.#driver.turn((now) => callTree(this.#driver.engine, now, hasTopic, (tree) => tree.flush(now)));
+      const pushed = this.#sendLast();
+      if (pushed) await pushed;
       await this.#driver.stop();
     },
   };
+
+  /** Returns undefined when there is nothing to wait for. */
+  #sendLast(): Promise<unknown> | undefined {
+    const { clock, engine } = this.#driver;
+    for (const hasTopic of this.#trees)
+      this.#driver.turn((now) => callTree(engine, now, hasTopic, (tree) => tree.flush(now)));
+    if (!engine.self.replicates) return undefined;
+    let isPushed = false;
+    const pushed = new Promise<void>((resolve) => {
+      const done = (): void => {
+        isPushed = true;
+        resolve();
+      };
+      this.#driver.turn((now) => engine.callBuiltIn(now, maps, (layer) => layer.whenSent(done)));
+    });
+    return isPushed ? undefined : within(clock, LAST_PUSHES_MS, pushed);
+  }
 
   async #onLayer<T>(layer: string, start: (engine: GossipEngine, nowMs: number) => number): Promise<T> {
     const outcome = await this.#run(start);

@@ -67,8 +67,11 @@ export function runEngineThread(): void {
       return;
     }
     if (message.kind === 'exiting') {
-      Atomics.store(message.done, 0, 1);
-      Atomics.notify(message.done, 0);
+      const release = (): void => {
+        Atomics.store(message.done, 0, 1);
+        Atomics.notify(message.done, 0);
+      };
+      runtime.call('sendLast').then(release, release);
       return;
     }
     if (message.kind === 'recovered') {

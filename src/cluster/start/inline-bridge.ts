@@ -33,6 +33,10 @@ class InlineBridge implements Bridge {
     this.#runtime.driveMaps(commands);
   }
 
+  exiting(): undefined {
+    this.call('sendLast').catch(() => undefined);
+  }
+
   barrier(run: () => void): void {
     this.call('barrier').then(run, run);
   }

@@ -1,29 +1,21 @@
-import type { MessagePort, Worker } from 'node:worker_threads';
-import type { ToWorker } from '../bridge/bridge.ts';
+/** How long an exit waits for the engines' threads, ms. They give up earlier, unless they are stuck. */
+const EXIT_MS = 2000;
 
-/** How long an exit waits for the engines' threads, ms. */
-const EXIT_MS = 1000;
+/** Sends what a member still holds. A result is a flag, which the engine's thread sets when it has finished that. */
+type SendLast = () => Int32Array | undefined;
 
-const ports = new Set<MessagePort>();
+const members = new Set<SendLast>();
 
-/**
- * Makes process.exit() wait until the engine's thread behind this port has written what it was given. Without the addon,
- * published messages take that way, and the exit would end the thread first.
- */
-export function finishWritesAtExit(port: MessagePort, worker: Worker): void {
-  if (ports.has(port) || worker.threadId < 0) return;
-  if (ports.add(port).size === 1) process.on('exit', finishWrites);
-  worker.once('exit', () => {
-    ports.delete(port);
-    if (ports.size === 0) process.off('exit', finishWrites);
-  });
+/** Calls `sendLast` when the process exits, and makes the exit wait for it. Returns a function that undoes this. */
+export function sendAtExit(sendLast: SendLast): () => void {
+  if (members.add(sendLast).size === 1) process.on('exit', finishWrites);
+  return () => {
+    if (members.delete(sendLast) && members.size === 0) process.off('exit', finishWrites);
+  };
 }
 
 function finishWrites(): void {
+  const flags = [...members].map((sendLast) => sendLast());
   const endMs = performance.now() + EXIT_MS;
-  for (const port of ports) {
-    const done = new Int32Array(new SharedArrayBuffer(4));
-    port.postMessage({ kind: 'exiting', done } satisfies ToWorker);
-    Atomics.wait(done, 0, 0, endMs - performance.now());
-  }
+  for (const done of flags) if (done) Atomics.wait(done, 0, 0, endMs - performance.now());
 }

@@ -30,7 +30,6 @@ import { RowCache } from '../members/row-cache.ts';
 import type { SharedArenas } from '../members/shared-arenas.ts';
 import { SharedTableReader } from '../members/shared-table.ts';
 import type { RuntimeHooks, RuntimeSettings } from '../options.ts';
-import { finishWritesAtExit } from './last-writes.ts';
 import { programLinks } from './program-links.ts';
 
 /**
@@ -126,13 +125,10 @@ export class WorkerBridge implements Bridge {
       let bridge: WorkerBridge | undefined;
       const links = programLinks(
         (member) => bridge?.member(member)?.stalled === true,
-        (commands) => {
-          // Only topic links send this command.
-          if (commands[0]?.kind === 'outlast') finishWritesAtExit(port, worker);
+        (commands) =>
           port.postMessage(
             (packRecord(commands) ?? { kind: 'peerLinks', commands: withJoinedPieces(commands) }) satisfies ToWorker,
-          );
-        },
+          ),
         (events) => sink.peerLinks(events),
       );
       const forget = whenAborted(signal, () => {
@@ -203,6 +199,13 @@ export class WorkerBridge implements Bridge {
 
   driveMaps(commands: readonly MapCommand[]): void {
     if (!this.#closing) this.#port.postMessage({ kind: 'maps', commands } satisfies ToWorker);
+  }
+
+  exiting(): Int32Array | undefined {
+    if (this.#closing) return undefined;
+    const done = new Int32Array(new SharedArrayBuffer(4));
+    this.#port.postMessage({ kind: 'exiting', done } satisfies ToWorker);
+    return done;
   }
 
   barrier(run: () => void): void {

@@ -234,6 +234,11 @@ export class Calls {
     return this.#until(() => this.#channels.size === 0, limitMs);
   }
 
+  /** Writes as much queued data as the open links' flow-control windows allow, without waiting for the turn's end. */
+  writeNow(): void {
+    this.#flush();
+  }
+
   /** Writes as much queued data as the links' flow-control windows allow, and then fails all unfinished requests. */
   stop(): void {
     this.#ending = 'this member has stopped';

@@ -49,6 +49,9 @@ export class Maps implements Layer {
   #held: FirstRecords | undefined;
   /** The ids of the open maps. */
   readonly #ids = new Set<number>();
+  /** The number of reliable messages that are under way. */
+  #unsent = 0;
+  readonly #onSent: (() => void)[] = [];
 
   constructor(port: BuiltInPort) {
     this.#port = port;
@@ -83,6 +86,12 @@ export class Maps implements Layer {
     else this.#send(command);
   }
 
+  /** Calls `done` when no reliable message is under way. */
+  whenSent(done: () => void): void {
+    if (this.#unsent === 0) done();
+    else this.#onSent.push(done);
+  }
+
   /** Another zone sends its records to two of our members, and a busy zone spreads both copies. One is enough. */
   #forward(note: Uint8Array, mayBeHeld: boolean): void {
     if (this.#lastForwarded && bytesEqual(note, this.#lastForwarded)) return;
@@ -106,11 +115,15 @@ export class Maps implements Layer {
     if (member === undefined) this.#reportSent(id, false);
     else {
       if (!this.#port.has(member)) this.#port.report({ type: 'mapsUnsupported' }, to);
+      if (isReliable) this.#unsent++;
       this.#port.send(member, bytes, {
         isReliable,
         isDense,
         isAwaited: id !== 0 || !isRecords(bytes),
-        done: (problem) => this.#reportSent(id, problem === undefined),
+        done: (problem) => {
+          this.#reportSent(id, problem === undefined);
+          if (isReliable && --this.#unsent === 0) for (const done of this.#onSent.splice(0)) done();
+        },
       });
     }
   }

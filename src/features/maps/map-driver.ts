@@ -146,6 +146,14 @@ export class MapDriver {
     this.#wake();
   }
 
+  /** Passes the waiting writes to the port at once, because the node is about to end. It calls no listener. */
+  sendLast(): void {
+    if (this.#isStopped) return;
+    this.#replicator.sendLast(this.#now());
+    this.#flush();
+    this.#port.flush?.();
+  }
+
   /** Ends all running exchanges. Maps can still be read. */
   stop(): void {
     if (this.#isStopped) return;

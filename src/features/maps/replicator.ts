@@ -644,6 +644,11 @@ export class Replicator {
     step();
   }
 
+  /** Sends the writes that wait for their turn, because the node is about to end. */
+  sendLast(nowMs: number): void {
+    for (const { replica } of this.#touchAll()) if (replica.spreader.waiting > 0) replica.spreader.sendLast(nowMs);
+  }
+
   /** Ends everything that is running. Maps can still be read. */
   close(): void {
     // A listener may use the other maps.

@@ -122,6 +122,10 @@ export class MemberCalls {
     return this.#calls?.flushed(limitMs);
   }
 
+  writeNow(): void {
+    this.#calls?.writeNow();
+  }
+
   /** Closes the links gracefully, so that callers know which of their requests ran. */
   goodbye(timeoutMs: number): Promise<void> | undefined {
     return this.#calls?.goodbye(Math.min(GOODBYE_MS, timeoutMs || GOODBYE_MS));

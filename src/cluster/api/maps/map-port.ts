@@ -56,6 +56,12 @@ export class MapPort {
     return this;
   }
 
+  /** Passes the waiting writes to the engine, because the node is about to end. */
+  sendLast(): void {
+    this.driver.sendLast();
+    this.pushLinks?.divert();
+  }
+
   receive(event: MapEvent, from: string, payload: Uint8Array): void {
     if (event.type === 'mapMessage') this.driver.receive(from, payload, event.roundTripMs);
     else if (event.type === 'mapDiffers') this.driver.repair(from || undefined, event.id);

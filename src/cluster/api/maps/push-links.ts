@@ -85,6 +85,11 @@ export class PushLinks {
     });
   };
 
+  /** Sends the pushes without a reply through the engine, which outlasts the links when the node ends. */
+  divert(): void {
+    for (const { open } of this.#receivers.values()) for (const request of open) request.cancel('this member ends');
+  }
+
   stop(): void {
     this.#cancelReplies?.();
     for (const { cancelWatch } of this.#receivers.values()) cancelWatch?.();

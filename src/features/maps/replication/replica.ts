@@ -690,7 +690,9 @@ export class Replica {
         sent(isWritten);
       };
       const needsResult = this.#pushWindow.needsResult(to, body.length);
-      this.#say(to, RECORDS, body, true, needsResult ? (_, isWritten) => finish(isWritten) : undefined, true);
+      // An engine passes RECORDS on only for a map whose checksum its heartbeats carry.
+      const kind = this.spreader.isRepaired ? RECORDS : BODY.rumors;
+      this.#say(to, kind, body, true, needsResult ? (_, isWritten) => finish(isWritten) : undefined, true);
       if (!needsResult) finish(true);
     });
   }

@@ -37,6 +37,8 @@ const BURST_RECORDS = 128;
 const BURST_TIMES = 3;
 /** How many times a new record is sent to each other zone, to a different member each time. */
 const REMOTE_COPIES = 2;
+/** In a large cluster, this many members get the last writes of a node over TCP. They spread from there. */
+const LAST_COPIES = 3;
 /** How long a new record gets to spread in the other zones before we compare the map with them, ms. */
 const REMOTE_MS = 600;
 /** A record that was written this long before we opened the map is left to the members that had it open, ms. */
@@ -216,6 +218,19 @@ export class Spreader {
     this.#remoteMs = nowMs;
     this.#gossipMs = nowMs;
     this.tick(nowMs);
+  }
+
+  /**
+   * Like flush(), for a node that ends without a handover. Its waiting writes also go over TCP, because the packets of
+   * one round carry neither a burst nor a large value.
+   */
+  sendLast(nowMs: number): void {
+    const { near } = this.#peers;
+    const { table, node } = this.#store;
+    for (const slot of [...this.#once.slots(), ...this.#gossip.slots()])
+      if (table.has(slot) && nodeOf(this.#store.read(slot).writer) === node) this.pushes.add(slot);
+    if (this.pushes.waiting > 0) this.pushes.release(this.isDirect ? near.names : near.draw(this.#prng, LAST_COPIES));
+    this.flush(nowMs);
   }
 
   /** When tick() is due. */
