@@ -1,7 +1,7 @@
 // A send() without options, under packet loss and to receivers that are gone.
 import { spawnSync } from 'node:child_process';
 import { expect, it } from 'vitest';
-import { nextEvent, startNode, startNodes, untilMembers } from '../../helpers/clusters.ts';
+import { nextEvent, startNode, startNodes, TIMEOUT_MS, untilMembers } from '../../helpers/clusters.ts';
 import { LONG } from '../../helpers/long.ts';
 import { programFolder, runMember } from './member.ts';
 
@@ -18,15 +18,16 @@ it.runIf(hasNamespaces)('under packet loss, each message arrives once', LONG, as
     const a = await Cluster.start({ ...options, name: 'a' });
     const b = await Cluster.start({ ...options, name: 'b', seeds: [a.self.address], requireJoin: true, joinTimeoutMs: 30_000 });
     const got = [];
-    a.on('message', ({ data }) => got.push(Number.parseInt(Buffer.from(data).toString())));
+    const arrived = new Promise((resolve) =>
+      a.on('message', ({ data }) => got.push(Number.parseInt(Buffer.from(data).toString())) === 500 && resolve()));
     for (let round = 0; round < 10; round++)
       await Promise.all(Array.from({ length: 50 }, (_, i) => b.send('a', String(50 * round + i).padEnd(i % 10 ? 10 : 20_000))));
-    await a.stop();
+    await arrived;
     console.log('got', got.length, new Set(got).size);
     process.exit();`,
   );
   const program = folder.node(['-rn', 'sh', '-c', `${LOSSY} && exec "$0" lossy.mjs`, process.execPath], {}, 'unshare');
-  await program.ended();
+  await program.until('got', TIMEOUT_MS);
   expect(program.output).toContain('got 500 500');
 });
 
