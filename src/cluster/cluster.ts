@@ -21,6 +21,7 @@ import type { Shards, Singleton } from './api/calls/shards.ts';
 import type { ClusterMap } from './api/maps/map.ts';
 import type { MapRequest } from './api/maps/map-requests.ts';
 import type { ClusterMaps } from './api/maps/maps.ts';
+import { ignoreLoss } from './api/messages/send-queue.ts';
 import type { ClusterAdmin } from './api/operations/admin.ts';
 import type { ClusterKeys } from './api/operations/keys.ts';
 import { warnOfMissingAddon } from './api/operations/missing-addon.ts';
@@ -75,6 +76,7 @@ import { isLeaf, type LeafOptions } from './leaf/options.ts';
 import { type Member, toMember } from './members/member.ts';
 import { handleOf, type MemberHandle } from './members/member-reader.ts';
 import { MemberSnapshot } from './members/member-snapshot.ts';
+import { OwnMeta } from './members/own-meta.ts';
 import type { ClusterOptions, ClusterSettings } from './options.ts';
 import { ClusterParts } from './parts.ts';
 import type { Seeds } from './seeds/lookup.ts';
@@ -102,6 +104,7 @@ const BROADCAST_TIMEOUT_MS = 5000;
 export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDisposable {
   readonly #parts: ClusterParts;
   #snapshot: MemberSnapshot;
+  readonly #ownMeta = new OwnMeta();
   readonly #beforeLeave = new Set<() => void>();
   #leaving: Promise<void> | undefined;
   #shutdown: Promise<void> | undefined;
@@ -150,7 +153,9 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
    * others can join, and it keeps trying its seeds. (With `requireJoin: true` it rejects with ERR_JOIN_FAILED
    * instead.) Listeners that are added right after start() also get the events of the first join.
    *
-   * Rejects with ERR_CONFIG_INVALID, ERR_BIND_FAILED, ERR_BACKEND_UNAVAILABLE or ERR_ABORTED.
+   * Rejects with ERR_NAME_CONFLICT when a live member has this name, and with ERR_JOIN_FAILED when no seed accepts the
+   * node and most have other keys. Also rejects with ERR_CONFIG_INVALID, ERR_BIND_FAILED, ERR_BACKEND_UNAVAILABLE or
+   * ERR_ABORTED.
    */
   static async start(options?: ClusterOptions<Seeds, PartialLogger>): Promise<Cluster>;
   static async start(
@@ -168,6 +173,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
     const loading = import('./api/large-parts.ts');
     loading.catch(() => undefined);
     parts.bridge = await startRuntime(resolved, parts.sink(), parts.lookups, signal);
+    parts.watchExit();
     const { MapPort, ...largeParts } = await loading.catch((error: unknown) =>
       cluster.stop().then(() => Promise.reject(error)),
     );
@@ -194,7 +200,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
     return this.#parts.bridge?.hello.name ?? this.#parts.settings.name;
   }
 
-  /** This node as the others see it. */
+  /** This node as a member. It shows the result of setTags() and setMeta() at once. */
   get self(): Member {
     const self = this.member(this.name);
     if (!self) throw stopped();
@@ -229,7 +235,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
    * `{ all: true }` also the dead and left ones that it remembers. Cheap: it reads shared memory.
    */
   members(options: { readonly all?: boolean | undefined } = {}): readonly Member[] {
-    return this.#snapshot.of(this.#parts.requireBridge().members(), options);
+    return this.#ownMeta.shownIn(this.#snapshot.of(this.#parts.requireBridge().members(), options));
   }
 
   /**
@@ -243,7 +249,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
   /** One member by name, whatever its status; undefined when this node does not know it. */
   member(name: string): Member | undefined {
     const info = typeof name === 'string' ? this.#parts.requireBridge().member(name) : undefined;
-    return info && toMember(info, this.name);
+    return info && this.#ownMeta.shown(toMember(info, this.name));
   }
 
   /**
@@ -259,9 +265,12 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
   /**
    * Sends bytes to a member's program, as a 'message' event. `to` is a member, its name, or an "ip:port".
    *
-   * By default this is one datagram: it can get lost, and holds at most 65,501 bytes minus the overhead of names, label
-   * and encryption. Above about 1,400 bytes it is fragmented, and is lost if any fragment is. With `reliable`, a stream
-   * carries up to 20 MiB, and the call resolves once the data is written or rejects with ERR_STREAM_FAILED.
+   * To another living hearsay member, a stream carries up to 20 MiB, and the message arrives once. The call resolves
+   * when that member has the message, or cannot be reached. To any other receiver, the default is a datagram.
+   *
+   * With `reliable: true`, it always uses a stream, and rejects with ERR_STREAM_FAILED when that fails. With `reliable:
+   * false`, it is one datagram: it can get lost, and holds at most 65,501 bytes minus the overhead of names, label and
+   * encryption. Above about 1,400 bytes it is fragmented, and is lost if any fragment is.
    *
    * With `keys`, messages between hearsay members are protected against replay. This does not protect messages to and
    * from memberlist members, or to an "ip:port" that is no member's (SECURITY.md).
@@ -278,8 +287,20 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
     const { reliable, topic } = optionsArgument(options, { reliable: BOOLEAN, topic: AS_IS });
     const target = targetArgument('to', to);
     const isReliable = booleanArgument('reliable', reliable, false);
-    await this.#parts.send(target, framedArgument('data', data, topic), isReliable, topic !== undefined);
+    const [bytes, hasTopic] = [framedArgument('data', data, topic), topic !== undefined];
+    const member = reliable === undefined ? this.#linkedMember(target, hasTopic) : undefined;
+    if (member === undefined) await this.#parts.send(target, bytes, isReliable, hasTopic);
+    else await this.#parts.send(member, bytes, true, hasTopic).catch(ignoreLoss);
     if (typeof topic === 'string') this.#parts.pubSub.counters.sent(topic);
+  }
+
+  /** The name of the receiver of send(), if that is another living hearsay member. A topic needs a name as target. */
+  #linkedMember(target: string, hasTopic: boolean): string | undefined {
+    const isAddress = !hasTopic && target.includes(':') && !this.member(target);
+    const name = isAddress ? this.members().find((one) => one.address === target)?.name : target;
+    const { calls, settings } = this.#parts;
+    if (name === undefined || name === this.name || settings.tuning.extensions === false) return undefined;
+    return calls.mayReach(name) ? name : undefined;
   }
 
   /**
@@ -320,7 +341,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
     }
   }
 
-  /** Like publish(), with the value serialized as JSON. subscribeJson() reads it. */
+  /** Like publish(), with the value as JSON, for subscribeJson(). Rejects what JSON would lose, such as a Set or NaN. */
   publishJson(topic: string, value: unknown, options?: PublishOptions): Promise<void> {
     try {
       return this.publish(topic, jsonText(value), options);
@@ -398,8 +419,10 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
     );
   }
 
-  async #setMeta(meta: () => Uint8Array): Promise<boolean> {
-    return this.#parts.call('setMeta', meta(), BROADCAST_TIMEOUT_MS);
+  async #setMeta(read: () => Uint8Array): Promise<boolean> {
+    const meta = read();
+    if (this.isStopped) throw stopped();
+    return this.#ownMeta.during(meta, this.#parts.call('setMeta', meta, BROADCAST_TIMEOUT_MS));
   }
 
   /**
@@ -529,7 +552,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
 
   /**
    * Returns the events as an async iterator, except 'rejoined', 'progress', 'error' and 'handle' (use on() for those).
-   * It buffers at most `capacity` events (default 1024) and 64 MiB of messages. Beyond that, the oldest events are
+   * It buffers up to 64 MiB, and at most `capacity` events if that is given. Beyond that, the oldest events are
    * dropped and counted in `dropped`. It ends when the cluster stops, the engine's thread is lost, or `signal` aborts.
    */
   events(
@@ -591,7 +614,10 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
     return exitOnSignals(this, () => this.shutdown(options));
   }
 
-  /** Stops at once without announcing a leave, so the other members must detect the failure. Safe to call twice. */
+  /**
+   * Sends the waiting messages and writes of maps, and stops without announcing a leave, so the other members must
+   * detect the failure. Safe to call twice.
+   */
   stop(): Promise<void> {
     return this.#parts.stop();
   }
