@@ -60,15 +60,6 @@ export const MISTAKES = {
       },
     ],
   },
-  HEARSAY_OPEN: {
-    nodes: [
-      { options: A, says: 'HEARSAY_OPEN' },
-      {
-        options: "{ name: 'b', bind: '127.0.0.1:7947', advertise: '192.0.2.7:7947', seeds: ['127.0.0.1:7946'] }",
-        says: 'started',
-      },
-    ],
-  },
   HEARSAY_LAYER_STOPPED: {
     files: {
       'beacon.mjs': `export default {

@@ -180,8 +180,8 @@ export class NamespaceTestbed implements Testbed {
     wrapper: readonly string[],
     args: readonly string[],
   ): ChildProcessWithoutNullStreams {
-    const clock = ['env', `CLOCK_ERROR_FILE=${this.#writeClock(name, 0)}`];
-    const child = this.spawn(host, [...wrapper, ...clock, process.execPath, '--import=./clock.mjs', ...args]);
+    const env = ['env', 'HEARSAY_KEYS=none', `CLOCK_ERROR_FILE=${this.#writeClock(name, 0)}`];
+    const child = this.spawn(host, [...wrapper, ...env, process.execPath, '--import=./clock.mjs', ...args]);
     this.#processes.set(name, child);
     return child;
   }

@@ -1,6 +1,7 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { systemClock } from '../cluster/bridge/system-clock.ts';
+import { NO_KEYS } from '../cluster/input/keys-option.ts';
 import { whenAborted } from '../core/util/deadline.ts';
 import { Cluster, type ClusterOptions, type Delivery, HearsayError } from '../index.ts';
 import { routesOf } from './api/routes.ts';
@@ -208,9 +209,10 @@ export class Agent implements AgentContext {
     const { through } = this.#first;
     const { kind, reason, addresses } = this.#server as HttpServer;
     const { address } = cluster.self;
-    const { keys, keysFile } = this.#settings.values;
+    const { keys = [], keysFile } = this.#settings.values;
     const profile = this.settings['profile']?.value;
-    log.info({ address, profile, encrypted: Boolean(keys ?? keysFile) }, `${cluster.name} is ready`);
+    const encrypted = keysFile !== undefined || keys.some((key) => key !== NO_KEYS);
+    log.info({ address, profile, encrypted }, `${cluster.name} is ready`);
     const forConsul = addresses.find((one) => one.endsWith(':8500'));
     if (forConsul) log.info({}, `programs that were written for Consul find this agent at ${forConsul}`);
     else if (this.#settings.values.consulCompat)

@@ -30,8 +30,8 @@ export interface ClusterOptions<S extends Seeds = readonly string[], L extends P
    * Default: port 7946 of all IPv4 addresses, and of all IPv6 addresses too when the seeds or the machine need that. If
    * another process has the default port, the next free one up to 8201 is used, and after that any free port.
    *
-   * When all seeds are on 127.0.0.1 and none of them knows members on other machines, the cluster is probably local to
-   * this machine. The default is then "127.0.0.1:7946".
+   * Without `keys`, the host must be a loopback address, and defaults to "127.0.0.1". That is also the default when all
+   * seeds are on 127.0.0.1 and none of them knows members on other machines.
    */
   readonly bind?: string | { readonly host?: string | undefined; readonly port?: number | undefined } | undefined;
   /**
@@ -87,15 +87,19 @@ export interface ClusterOptions<S extends Seeds = readonly string[], L extends P
    */
   readonly layers?: readonly { readonly module: string | URL; readonly options?: unknown }[] | undefined;
   /**
-   * AES keys of 16, 24 or 32 bytes, or their base64. The first one encrypts, all of them decrypt. Default
-   * none: plain text.
+   * AES keys of 16, 24 or 32 bytes, or their base64. The first one encrypts, all of them decrypt. If the option is
+   * absent or an empty list, the variable HEARSAY_KEYS gives them, separated by commas.
+   *
+   * Without a key, the node uses only loopback: it refuses to start with any other seed, `bind` or `advertise`, and
+   * admits no member with another address. 'none' allows a network without encryption, where everybody who reaches the
+   * port can read and change the cluster.
    */
-  readonly keys?: readonly (Uint8Array | string)[] | undefined;
+  readonly keys?: readonly (Uint8Array | string)[] | 'none' | undefined;
   /**
    * Whether to refuse packets and streams that are not encrypted: true (default) refuses them, false accepts
    * them. Has no effect without `keys`.
    *
-   * Use false to turn on encryption in a running cluster, in three rounds of restarts through all nodes:
+   * Use false to turn on encryption in a cluster that runs with `keys: 'none'`, in three rounds of restarts:
    *   1. `keys` with `verifyIncoming: false` and `verifyOutgoing: false`: all nodes can read both, and still
    *      send plain text;
    *   2. `verifyOutgoing: true` (or omitted): all nodes send encrypted messages;
@@ -195,6 +199,8 @@ export interface RuntimeSettings {
   readonly zone: string;
   readonly layers: readonly LayerModule[];
   readonly keys: readonly Uint8Array[];
+  /** True when there is neither a key nor `keys: 'none'`. */
+  readonly isLoopbackOnly: boolean;
   readonly verifyIncoming: boolean;
   readonly verifyOutgoing: boolean;
   readonly label: string;

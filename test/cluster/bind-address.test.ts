@@ -25,8 +25,8 @@ describe('a node without `bind`', () => {
 
   it('a node without `bind` tries the next ports one after the other, and in the end any port', () => {
     const ports = [...Array.from({ length: 256 }, (_, i) => 7946 + i), 0];
-    expect(bindCandidates(undefined, true)).toEqual(ports.map((port) => ({ host: '127.0.0.1', port })));
-    expect(bindCandidates(undefined, false)).toEqual(ports.map((port) => ({ host: '0.0.0.0', port })));
+    expect(bindCandidates(undefined, '127.0.0.1')).toEqual(ports.map((port) => ({ host: '127.0.0.1', port })));
+    expect(bindCandidates(undefined, '0.0.0.0')).toEqual(ports.map((port) => ({ host: '0.0.0.0', port })));
   });
 
   it('the 17th node of a machine takes port 7962', AWAITS_PORTS, async () => {

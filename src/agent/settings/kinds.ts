@@ -1,5 +1,6 @@
 import { isRecord, parseKey } from '../../cluster/input/checks.ts';
 import { describe } from '../../cluster/input/describe.ts';
+import { NO_KEYS } from '../../cluster/input/keys-option.ts';
 import { parseAddressParts } from '../../core/util/address.ts';
 import {
   formatDuration,
@@ -159,10 +160,11 @@ export const PAIRS: Kind<Pairs> = {
   merge: (first, second) => ({ ...first, ...second }),
 };
 
-/** An encryption key of the cluster. It is normalized to standard base64. */
+/** An encryption key of the cluster, normalized to standard base64, or the word for an open network. */
 export const KEY: Kind<string> = {
   expected: '16, 24 or 32 bytes in base64 (hearsay keygen makes one)',
   read: (given) => {
+    if (given === NO_KEYS) return given;
     const bytes = parseKey(given);
     if (typeof bytes === 'string') throw new SettingRefusal(`${bytes}; hearsay keygen makes one`);
     return Buffer.from(bytes).toString('base64');

@@ -1,4 +1,5 @@
 import { soleRoutedV6 } from '../../cluster/input/advertise.ts';
+import { NO_KEYS } from '../../cluster/input/keys-option.ts';
 import { parseAddressParts } from '../../core/util/address.ts';
 import { type ClusterOptions, HearsayError, type Logger } from '../../index.ts';
 import { keysIn } from '../input/secrets.ts';
@@ -50,6 +51,8 @@ export function readKeys(
   { keys = [], keysFile }: Pick<Settings, 'keys' | 'keysFile'>,
   warn: Warn = () => undefined,
 ): readonly string[] {
+  if (keys.includes(NO_KEYS) && (keys.length > 1 || keysFile !== undefined))
+    throw new HearsayError('ERR_CONFIG_INVALID', 'keys: "none" goes neither with a key nor with keysFile');
   if (keysFile === undefined) return keys;
   try {
     return keysIn(readText(keysFile), warn);

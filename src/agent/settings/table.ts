@@ -102,7 +102,7 @@ export const SETTINGS = {
     group: 'cluster',
     help: 'address to listen on for other members, UDP and TCP',
     flag: '<address>',
-    otherwise: '0.0.0.0 and the first free port from 7946 on',
+    otherwise: '0.0.0.0, or 127.0.0.1 without a key, and the first free port from 7946 on',
     aliases: ['bind_addr'],
   },
   advertise: {
@@ -172,9 +172,9 @@ export const SETTINGS = {
   keys: {
     kind: list(KEY),
     group: 'keys',
-    help: 'gossip keys in base64: the first encrypts, all decrypt',
+    help: 'gossip keys in base64: the first encrypts, all decrypt; "none" for an open network',
     isSecret: true,
-    otherwise: 'no encryption',
+    otherwise: 'only loopback addresses',
     aliases: ['encrypt_key'],
   },
   keysFile: {

@@ -1,5 +1,6 @@
 import { accessSync, constants, existsSync, statSync } from 'node:fs';
 import { dirname, resolve } from 'node:path';
+import { NO_KEYS } from '../../cluster/input/keys-option.ts';
 import { resolveOptions } from '../../cluster/input/resolve-options.ts';
 import { invalidConfig } from '../../core/util/error-helpers.ts';
 import { HearsayError } from '../../core/util/errors.ts';
@@ -25,7 +26,7 @@ export function verifiedSettings(sources: SettingsSources): ReadSettings {
   const warn: Warn = (message) => void warnings.push(message);
   const problems = [
     () => readKeys(values, warn),
-    () => resolveOptions(clusterOptions({ ...values, keysFile: undefined }, [], console)),
+    () => verifyCluster(values),
     () => verifyHttp(values, warn),
     () => verifyServices(values, warn),
     () => verifyDataDir(values),
@@ -35,10 +36,19 @@ export function verifiedSettings(sources: SettingsSources): ReadSettings {
       return [];
     } catch (error) {
       if (!(error instanceof HearsayError)) throw error;
-      return [error.message.replace(/^Cluster options: /, '')];
+      return [error.message.replace(/^Cluster options: /, '').replace(/(^|; )seeds: /, '$1join: ')];
     }
   });
   return { ...read, problems, warnings };
+}
+
+/** Leaves out the keys, whose problems readKeys() reports. Here it only matters whether there are any. */
+function verifyCluster(settings: Settings): void {
+  const hasKeys = settings.keysFile !== undefined || Boolean(settings.keys?.length);
+  const keys = hasKeys ? [NO_KEYS] : [];
+  resolveOptions(
+    clusterOptions({ ...settings, keys, keysFile: undefined }, hasKeys ? [] : (settings.join ?? []), console),
+  );
 }
 
 function verifyHttp(settings: Settings, warn: Warn): void {

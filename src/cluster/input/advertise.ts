@@ -21,12 +21,10 @@ import {
  * Returns the addresses that this node tries to bind, in order. Without `bind`, it tries the ports from 7946 upwards.
  * So a second process on a machine needs no settings, and usually gets the same port after a restart.
  *
- * With `usesV6`, the wildcard address is "::", so the node listens on IPv6 as well as IPv4.
+ * `host` is used where `bind` names none.
  */
-export function bindCandidates(bind: HostPort | undefined, isLocal: boolean, usesV6 = false): readonly HostPort[] {
-  const wildcard = usesV6 ? '::' : '0.0.0.0';
-  if (bind) return [bind.host === ANY_HOST ? { ...bind, host: wildcard } : bind];
-  const host = isLocal ? '127.0.0.1' : wildcard;
+export function bindCandidates(bind: HostPort | undefined, host: string): readonly HostPort[] {
+  if (bind) return [bind.host === ANY_HOST ? { ...bind, host } : bind];
   return [...LOCAL_PORTS, 0].map((port) => ({ host, port }));
 }
 

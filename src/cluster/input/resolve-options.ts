@@ -33,12 +33,13 @@ import {
   isWildcard,
   loggerProblems,
   missingMethods,
-  parseKey,
   parseTags,
 } from './checks.ts';
 import { describe, invalidValue } from './describe.ts';
 import { engineOptions } from './engine-options.ts';
+import { readKeysOption } from './keys-option.ts';
 import type { LayerModule } from './layer-modules.ts';
+import { LOOPBACK_NETWORKS, loopbackProblems } from './loopback-only.ts';
 import { BACKENDS, OPTIONS, THREADS, TRANSPORTS } from './option-tables.ts';
 import { ANY_HOST, DEFAULT_PORT, type HostPort, isLinkLocal, NOT_LINK_LOCAL, parseHostPort } from './resolve.ts';
 
@@ -103,6 +104,11 @@ class OptionReader {
     const serfPool = this.#boolean('serfPool', false);
     if (serfPool && (hooks.localState || hooks.mergeRemoteState))
       this.#problems.push('serfPool: expected no localState and no mergeRemoteState, because Serf uses that state');
+    const { keys, isLoopbackOnly, problems: keyProblems } = readKeysOption(this.#given['keys']);
+    this.#problems.push(...keyProblems);
+    const hosts = this.#hasProblem('bind') ? {} : { bind: bind?.host, advertise: advertise?.host };
+    if (isLoopbackOnly) this.#problems.push(...loopbackProblems(seeds, hosts));
+    const cidrs = this.#allowedCidrs();
     const settings: RuntimeSettings = {
       name,
       naming: this.#given['name'] === undefined ? 'host' : 'given',
@@ -114,11 +120,12 @@ class OptionReader {
       zone: this.#zone(),
       meta: this.#meta(),
       layers: this.#layers(),
-      keys: this.#keys(),
+      keys,
+      isLoopbackOnly,
       verifyIncoming: this.#boolean('verifyIncoming', true),
       verifyOutgoing: this.#boolean('verifyOutgoing', true),
       label: this.#text('label', '', 0, LABEL_BYTES_MAX),
-      allowedCidrs: this.#allowedCidrs(),
+      allowedCidrs: isLoopbackOnly && cidrs.length === 0 ? LOOPBACK_NETWORKS : cidrs,
       protocolVersion: this.#integer('protocolVersion', 2, PROTOCOL_VERSION_MIN, PROTOCOL_VERSION_MAX),
       delegateVersions: this.#delegateVersions(serfPool ? SERF_VERSIONS : { min: 0, max: 0, current: 0 }),
       serfPool,
@@ -266,23 +273,6 @@ class OptionReader {
       const href = fileHref(module);
       if (href === undefined) this.#refuse(`layers[${i}].module`, module, MODULE);
       return href === undefined ? [] : [{ module: href, options }];
-    });
-  }
-
-  #keys(): readonly Uint8Array[] {
-    const keys = this.#given['keys'];
-    if (keys === undefined) return [];
-    if (!Array.isArray(keys)) {
-      // Do not quote a string here, because an encryption key must not appear in a log.
-      const got = typeof keys === 'string' ? 'a text' : describe(keys);
-      this.#problems.push(`keys: expected an array of keys, got ${got}`);
-      return [];
-    }
-    return keys.flatMap((key: unknown, i) => {
-      const parsed = parseKey(key);
-      if (typeof parsed !== 'string') return [parsed];
-      this.#problems.push(`keys[${i}]: ${parsed}`);
-      return [];
     });
   }
 

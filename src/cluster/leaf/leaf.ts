@@ -1,6 +1,6 @@
 import { EventEmitter } from 'node:events';
 import { DgramSocket } from '../../core/transport/udp-dgram.ts';
-import { type Address, formatAddress } from '../../core/util/address.ts';
+import { type Address, formatAddress, isLoopback, parseIp } from '../../core/util/address.ts';
 import { ByteReader } from '../../core/util/byte-reader.ts';
 import { textOf } from '../../core/util/bytes.ts';
 import { whenAborted, within } from '../../core/util/deadline.ts';
@@ -39,6 +39,7 @@ import {
   topicArgument,
 } from '../input/arguments.ts';
 import { findSeeds } from '../input/find-seeds.ts';
+import { loopbackFor } from '../input/loopback-only.ts';
 import { assertStarted, checkEventNames, type EventNames } from '../input/mistakes.ts';
 import type { Seeds } from '../seeds/lookup.ts';
 import { type AskCore, LeafMap } from './map.ts';
@@ -134,9 +135,11 @@ export class Leaf extends EventEmitter<LeafEventMap> implements AsyncDisposable 
     this.#resolver = setInterval(() => void this.#resolveAgain(), RESOLVE_MS).unref();
     this.name = settings.name;
     this.#settings = settings;
-    const isV6 = seeds.some(({ ip }) => ip.length === 16);
+    const { isLoopbackOnly } = settings;
+    const wildcard = seeds.some(({ ip }) => ip.length === 16) ? '::' : '0.0.0.0';
+    const host = isLoopbackOnly ? loopbackFor(settings.seeds) : wildcard;
     this.#socket = new DgramSocket(
-      { ip: new Uint8Array(isV6 ? 16 : 4), port: settings.port },
+      { ip: parseIp(host) as Uint8Array, port: settings.port },
       {
         packet: (from, bytes) => this.#engine.receive(performance.now(), from, bytes),
         turn: () => this.#plan(),
@@ -151,7 +154,9 @@ export class Leaf extends EventEmitter<LeafEventMap> implements AsyncDisposable 
     );
     this.#engine = new Engine(settings.name, seeds, envelopeOf(settings), {
       random: Math.random,
-      send: (to, bytes) => this.#socket.send(to, bytes),
+      send: (to, bytes) => {
+        if (!isLoopbackOnly || isLoopback(to.ip)) this.#socket.send(to, bytes);
+      },
       emit: (event) => this.#onEvent(event),
     });
   }

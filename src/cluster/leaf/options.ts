@@ -6,8 +6,10 @@ import { AS_IS, BOOLEAN, converted, type Forms, LIST, NUMBER } from '../../core/
 import { NAME_BYTES_MAX } from '../../core/wire/constants.ts';
 import { LABEL_BYTES_MAX } from '../../core/wire/label.ts';
 import { type Logger, type PartialLogger, readableLogger } from '../events/logger.ts';
-import { isAbortSignal, isRecord, loggerProblems, parseKey } from '../input/checks.ts';
+import { isAbortSignal, isRecord, loggerProblems } from '../input/checks.ts';
 import { invalidValue } from '../input/describe.ts';
+import { readKeysOption } from '../input/keys-option.ts';
+import { loopbackProblems } from '../input/loopback-only.ts';
 import { readSeeds, type SeedLookup, type Seeds } from '../seeds/lookup.ts';
 
 /** A leaf is a node without a list of members (docs/leaves.md). `S` is the type of `seeds`. */
@@ -23,8 +25,11 @@ export interface LeafOptions<S extends Seeds = readonly string[], L extends Part
   readonly port?: number | undefined;
   /** Name of this leaf, unique in the cluster. Others send to this name. Default: `leaf-` and random letters. */
   readonly name?: string | undefined;
-  /** The same keys as the core members have. Default none. */
-  readonly keys?: readonly (Uint8Array | string)[] | undefined;
+  /**
+   * The same keys as the core members have, or 'none' on a network without encryption. Default: HEARSAY_KEYS. Without a
+   * key, the leaf uses only loopback, and refuses any other seed.
+   */
+  readonly keys?: readonly (Uint8Array | string)[] | 'none' | undefined;
   /** The same label as the core members have. Default none. */
   readonly label?: string | undefined;
   /** True: reject with ERR_JOIN_FAILED when no core member answers at the start. Default false. */
@@ -48,6 +53,7 @@ export interface LeafSettings {
   readonly lookUp: SeedLookup;
   readonly port: number;
   readonly keys: readonly Uint8Array[];
+  readonly isLoopbackOnly: boolean;
   readonly label: string;
   readonly requireJoin: boolean;
   readonly unref: boolean;
@@ -77,7 +83,7 @@ export function leafSettings(options: LeafOptions<Seeds, PartialLogger>): LeafSe
   const refuse = (field: string, expected: string): void => {
     problems.push(invalidValue(field, given[field], expected));
   };
-  const { seeds, port = 0, name, keys = [], label = '', requireJoin = false, signal, unref = false } = given;
+  const { seeds, port = 0, name, label = '', requireJoin = false, signal, unref = false } = given;
   if (role !== 'leaf') refuse('role', "'leaf', or no role for a member (what a member does goes into `tags`)");
   const read = readSeeds(seeds);
   if (read.seeds.length > 0 || (Array.isArray(seeds) && seeds.length > 0)) problems.push(...read.problems);
@@ -89,8 +95,8 @@ export function leafSettings(options: LeafOptions<Seeds, PartialLogger>): LeafSe
   if (typeof unref !== 'boolean') refuse('unref', 'true or false');
   if (signal !== undefined && !isAbortSignal(signal)) refuse('signal', 'an AbortSignal');
   problems.push(...loggerProblems(given['logger']));
-  const parsed = Array.isArray(keys) ? keys.map(parseKey) : [`expected an array of keys, got ${typeof keys}`];
-  for (const [i, key] of parsed.entries()) if (typeof key === 'string') problems.push(`keys[${i}]: ${key}`);
+  const { keys, isLoopbackOnly, problems: keyProblems } = readKeysOption(given['keys']);
+  problems.push(...keyProblems, ...(isLoopbackOnly ? loopbackProblems(read.seeds) : []));
   if (problems.length > 0)
     throw new HearsayError('ERR_CONFIG_INVALID', `Cluster options of a leaf: ${problems.join('; ')}`);
   return {
@@ -98,7 +104,8 @@ export function leafSettings(options: LeafOptions<Seeds, PartialLogger>): LeafSe
     seeds: read.seeds,
     lookUp: read.lookUp,
     port: port as number,
-    keys: parsed as Uint8Array[],
+    keys,
+    isLoopbackOnly,
     label: label as string,
     requireJoin: requireJoin as boolean,
     unref: unref as boolean,

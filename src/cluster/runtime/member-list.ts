@@ -13,6 +13,7 @@ import { MsgpackReader } from '../../core/wire/msgpack.ts';
 import { StreamEnvelope } from '../../core/wire/stream.ts';
 import { parsePushPull } from '../../core/wire/stream-body.ts';
 import { findSeeds } from '../input/find-seeds.ts';
+import { NO_KEYS } from '../input/keys-option.ts';
 import { resolveOptions } from '../input/resolve-options.ts';
 import { type Member, toMember } from '../members/member.ts';
 import type { ClusterOptions, RuntimeSettings } from '../options.ts';
@@ -34,7 +35,8 @@ export async function membersOf(
   options: Pick<ClusterOptions, 'keys' | 'label'>,
   timeoutMs: number,
 ): Promise<readonly Member[]> {
-  const { settings } = resolveOptions({ ...options, seeds: [seed] });
+  // The caller opens no port and reveals nothing, so it needs no key to ask another machine.
+  const { settings } = resolveOptions({ keys: NO_KEYS, ...options, seeds: [seed] });
   const { others, problems } = await findSeeds([seed], () => false);
   const failures = [...problems];
   const endpoint = new TcpEndpoint({ stream: (connection) => connection.destroy() });

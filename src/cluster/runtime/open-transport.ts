@@ -2,13 +2,16 @@ import { nativeUdp } from '../../core/transport/native.ts';
 import { NetTransport } from '../../core/transport/net-transport.ts';
 import type { Transport, TransportHandlers } from '../../core/transport/transport.ts';
 import type { Address } from '../../core/util/address.ts';
+import { invalidConfig } from '../../core/util/error-helpers.ts';
 import { HearsayError } from '../../core/util/errors.ts';
 import { bindCandidates, hasLocalSeeds, hasOnlyV6 } from '../input/advertise.ts';
 import { streamTimeoutMs } from '../input/engine-options.ts';
+import { loopbackFor, needsKey } from '../input/loopback-only.ts';
 import { ANY_HOST, type HostPort, resolveHost } from '../input/resolve.ts';
 import type { RuntimeHooks, RuntimeSettings } from '../options.ts';
 import { isSource } from '../seeds/prefixes.ts';
 import { knowsOtherMachines } from './local-seeds.ts';
+import { LoopbackTransport } from './loopback-transport.ts';
 import { routeToSeeds } from './route.ts';
 
 export interface OpenTransport {
@@ -28,10 +31,13 @@ export async function openTransport(
   hooks: RuntimeHooks,
   handlers: TransportHandlers,
 ): Promise<OpenTransport> {
+  const { advertise, seeds, isLoopbackOnly } = settings;
   if (hooks.transport) {
-    return { transport: hooks.transport, packets: 'custom', bound: await hooks.transport.start(handlers) };
+    const transport = confined(settings, hooks.transport);
+    return { transport, packets: 'custom', bound: await transport.start(handlers) };
   }
-  const { advertise, bind: wanted, seeds } = settings;
+  if (isLoopbackOnly) return openOnLoopback(settings, handlers);
+  const wanted = settings.bind;
   const isLocal = !wanted && hasLocalSeeds(settings) && !(await knowsOtherMachines(settings));
   const host = wanted?.host ?? ANY_HOST;
   const isAny = !isLocal && [ANY_HOST, '0.0.0.0', '::'].includes(host);
@@ -40,16 +46,36 @@ export async function openTransport(
     /:.*:/.test(text),
   );
   const usesV6 = isAny && (route.needsV6 || isV6Given || (route.ip === undefined && hasOnlyV6()));
-  const candidates = bindCandidates(wanted, isLocal, usesV6);
+  const candidates = bindCandidates(wanted, isLocal ? '127.0.0.1' : usesV6 ? '::' : '0.0.0.0');
+  return { ...(await openFirstFree(settings, candidates, handlers)), routed: route.ip };
+}
+
+async function openOnLoopback(settings: RuntimeSettings, handlers: TransportHandlers): Promise<OpenTransport> {
+  const { bind, advertise, seeds } = settings;
+  if (!bind?.host && (await knowsOtherMachines(settings)))
+    throw invalidConfig(needsKey(`seeds: the cluster at ${seeds.join(', ')} has members with other addresses`));
+  return openFirstFree(settings, bindCandidates(bind, advertise?.host ?? loopbackFor(seeds)), handlers);
+}
+
+async function openFirstFree(
+  settings: RuntimeSettings,
+  candidates: readonly HostPort[],
+  handlers: TransportHandlers,
+): Promise<OpenTransport> {
   for (const [i, bind] of candidates.entries()) {
-    const transport = await netTransport(settings, bind);
+    const sockets = await netTransport(settings, bind);
+    const transport = confined(settings, sockets);
     try {
-      return { transport, packets: transport.udp, bound: await transport.start(handlers), routed: route.ip };
+      return { transport, packets: sockets.udp, bound: await transport.start(handlers) };
     } catch (error) {
       if (i === candidates.length - 1 || !isPortTaken(error)) throw error;
     }
   }
   throw new Error('unreachable: the last candidate returns or throws');
+}
+
+function confined({ isLoopbackOnly }: RuntimeSettings, transport: Transport): Transport {
+  return isLoopbackOnly ? new LoopbackTransport(transport) : transport;
 }
 
 async function netTransport(settings: RuntimeSettings, bind: HostPort): Promise<NetTransport> {

@@ -120,16 +120,13 @@ export class OperatorWarnings {
     if (event.type === 'unreached') return this.#noteUnreached(event.name, event.by);
     if (event.type === 'conflict') return this.#isNewConflict(event.member.name, event.other);
     if (event.type === 'reachability') this.#noteReachability(event.state);
-    if (event.type === 'join' && event.member.name !== this.#settings.name) {
-      this.#hasMet = true;
-      this.#checkNetwork(event.member.address);
-    }
+    if (event.type === 'join' && event.member.name !== this.#settings.name) this.#hasMet = true;
     return true;
   }
 
   /** Whether shouldReport() needs to see the 'join' event of a member. False when that event would change nothing. */
-  needsJoin(isLoopback: boolean): boolean {
-    return !this.#hasMet || !(isLoopback || this.#settings.keys.length > 0 || this.#reported.has('HEARSAY_OPEN'));
+  needsJoin(_isLoopback: boolean): boolean {
+    return !this.#hasMet;
   }
 
   /** Warns about a faulty layer. Always returns false, because the program cannot act on the event. */
@@ -322,18 +319,6 @@ export class OperatorWarnings {
     const why = code === REJECT.notEncrypted ? 'it does not encrypt, and this node does' : encrypted;
     const message = `${ignored}: ${why}. All nodes of a cluster need the same \`keys\`.`;
     return this.#warn('HEARSAY_KEYS_DIFFER', { from: ip }, message);
-  }
-
-  /**
-   * Warns that the cluster has no encryption keys, so that only network isolation protects it. The warning is given
-   * when the first node on another machine joins, because a cluster on one machine does not need it.
-   */
-  #checkNetwork(member: Address): void {
-    if (this.#settings.keys.length > 0 || this.#reported.has('HEARSAY_OPEN') || this.#machine.isOwnIp(member.ip))
-      return;
-    const message =
-      'the cluster spans several machines and has no `keys`: everybody on the network can read and change it. Give all nodes the same `keys` (`openssl rand -base64 32` makes one).';
-    this.#warn('HEARSAY_OPEN', { member: formatAddress(member) }, message);
   }
 
   /** Gives a warning. Returns false when the warning's text has changed, but it is still too early to give it again. */
