@@ -40,7 +40,7 @@ const resolver = createSocket('udp4');
 const question = encode({ type: 'query', questions: [{ name: 'web.service.hearsay', type: 'A' }] });
 
 async function startAgent(name: string, ...flags: string[]): Promise<number> {
-  const env = { ...process.env, RUNTIME_DIRECTORY: folder };
+  const env = { ...process.env, RUNTIME_DIRECTORY: folder, XDG_STATE_HOME: folder };
   const child = spawn(process.execPath, [CLI, 'agent', '--name', name, ...flags], { env });
   children.push(child);
   const log: string[] = [];

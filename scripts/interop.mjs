@@ -69,6 +69,7 @@ const SUITES = {
   readme: { wrapper: isolation, prepare: prepareManagers },
   compilers: { prepare: () => ({ ZIG: installZig() }) },
   ipv6: { wrapper: isolation },
+  access: { wrapper: isolation },
   'node-tools': { wrapper: isolation, prepare: prepareNodeTools },
   attack: {},
   bursts: {},

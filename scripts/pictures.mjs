@@ -32,7 +32,7 @@ async function startAgent() {
   const child = spawn(
     process.execPath,
     [join(root, 'dist/cli/main.js'), 'agent', ...args, '--bind', '127.0.0.1:0', '--log-format', 'text'],
-    { env: { ...process.env, XDG_RUNTIME_DIR: runtime }, stdio: ['ignore', 'ignore', 'pipe'] },
+    { env: { ...process.env, XDG_RUNTIME_DIR: runtime, XDG_STATE_HOME: runtime }, stdio: ['ignore', 'ignore', 'pipe'] },
   );
   const end = () => {
     child.kill('SIGKILL');

@@ -49,7 +49,7 @@ class Program {
     // Both outputs share one pipe: two pipes are read in no fixed order.
     this.#child = spawn('/bin/sh', ['-c', 'exec "$@" 2>&1', 'sh', execPath, ...args], {
       cwd,
-      env: { ...process.env, ...env },
+      env: { ...process.env, XDG_STATE_HOME: cwd, ...env },
     });
     this.#child.stdout.setEncoding('utf8').on('data', (text) => {
       this.output += text;

@@ -15,7 +15,7 @@ export class Terminals {
   #folder = new Folder();
   #runtime = mkdtempSync(join(tmpdir(), 'hearsay-docs-'));
   #main = fileURLToPath(new URL('../dist/cli/main.js', import.meta.url));
-  #env = { XDG_RUNTIME_DIR: this.#runtime, NO_COLOR: '1' };
+  #env = { XDG_RUNTIME_DIR: this.#runtime, XDG_STATE_HOME: this.#runtime, NO_COLOR: '1' };
 
   /** Starts an agent. Returns its output up to `says`. */
   async agent(typed, args, says, env = {}) {

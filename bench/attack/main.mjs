@@ -71,7 +71,7 @@ async function plan({ attacks, backend, short }) {
 }
 
 async function run({ attacks, by, backend }, { profile, seconds, patienceMs }) {
-  const options = { backend, profile, keys: by === 'anybody' ? [] : [KEY] };
+  const options = { backend, profile, keys: by === 'anybody' ? 'none' : [KEY] };
   const cluster = await WorkingCluster.start(options, patienceMs);
   const members = cluster.addresses;
   const attackerOptions = { members, memberOptions: { ...options, seeds: members }, key: by === 'member' ? KEY : undefined };

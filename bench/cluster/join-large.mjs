@@ -116,7 +116,7 @@ async function crowd() {
 async function subject() {
   const { Cluster } = await import('hearsay');
   const [thread] = values.thread.split(',');
-  const cluster = await Cluster.start({ name: 'subject', bind: '127.0.0.1:0', backend: values.backend, thread });
+  const cluster = await Cluster.start({ name: 'subject', bind: '127.0.0.1:0', keys: 'none', backend: values.backend, thread });
   const here = new LoopMonitor();
   const channel = new BroadcastChannel(CHANNEL);
   const read = async () => {

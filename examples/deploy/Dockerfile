@@ -1,13 +1,17 @@
 # An agent in a container. In a clone of hearsay:
 #
 #   npm ci && npm pack --pack-destination examples/deploy
-#   docker build -t hearsay examples/deploy && docker run -e HEARSAY_JOIN=other-host hearsay
+#   docker build -t hearsay examples/deploy && docker run -e HEARSAY_KEYS -e HEARSAY_JOIN=other-host hearsay
 #
+# All members need the same key in HEARSAY_KEYS: openssl rand -base64 32
 # The agent serves HTTP with node:http. docs/api.md says how to add uWebSockets.js.
 FROM node:24-slim
 COPY hearsay-*.tgz /tmp/hearsay.tgz
 RUN npm install --global /tmp/hearsay.tgz && npm cache clean --force
-# The agent writes only to /tmp: there is the socket through which commands reach it.
+# The agent writes only to this folder, and to /tmp: there is the socket through which commands reach it.
+RUN install -d -o node -g node -m 700 /var/lib/hearsay
+VOLUME /var/lib/hearsay
+ENV HEARSAY_DATA_DIR=/var/lib/hearsay
 USER node
 EXPOSE 7946/tcp 7946/udp
 STOPSIGNAL SIGTERM

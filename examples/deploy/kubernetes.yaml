@@ -47,7 +47,7 @@ spec:
       serviceAccountName: hearsay
       # Longer than the agent takes to leave the cluster (HEARSAY_LEAVE_TIMEOUT, 8 s).
       terminationGracePeriodSeconds: 20
-      securityContext: { runAsNonRoot: true, runAsUser: 1000 }
+      securityContext: { runAsNonRoot: true, runAsUser: 1000, fsGroup: 1000 }
       containers:
         - name: agent
           image: hearsay:latest
@@ -59,7 +59,7 @@ spec:
             - { name: HEARSAY_METRICS, value: ':9101' }
             # All members need the same key: kubectl create secret generic hearsay --from-literal=key=$(hearsay keygen)
             - name: HEARSAY_KEYS
-              valueFrom: { secretKeyRef: { name: hearsay, key: key, optional: true } }
+              valueFrom: { secretKeyRef: { name: hearsay, key: key } }
           ports:
             - { name: gossip-udp, containerPort: 7946, protocol: UDP }
             - { name: gossip-tcp, containerPort: 7946, protocol: TCP }
@@ -72,5 +72,9 @@ spec:
             capabilities: { drop: [ALL] }
           volumeMounts:
             - { name: tmp, mountPath: /tmp }
+            - { name: data, mountPath: /var/lib/hearsay }
       volumes:
         - { name: tmp, emptyDir: { medium: Memory } }
+  volumeClaimTemplates:
+    - metadata: { name: data }
+      spec: { accessModes: [ReadWriteOnce], resources: { requests: { storage: 1Gi } } }

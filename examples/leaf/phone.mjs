@@ -1,6 +1,6 @@
-// A phone: it takes part in a cluster and holds no list of members. Give it the address of any member:
+// A phone: it takes part in a cluster and holds no list of members. Give it the key, and the address of any member:
 //
-//   node examples/leaf/phone.mjs 10.0.0.1:7946
+//   HEARSAY_KEYS=$(cat key) node examples/leaf/phone.mjs 10.0.0.1:7946
 import { Cluster } from 'hearsay';
 
 const phone = await Cluster.start({ role: 'leaf', name: `phone-${process.pid}`, seeds: process.argv.slice(2) });

@@ -109,7 +109,12 @@ export class NamespaceTestbed implements Testbed {
   async startAgent(name: string, flags: readonly string[]): Promise<AgentProcess> {
     const folder = this.folderOf(name);
     const args = ['node_modules/.bin/hearsay', 'agent', '--name', name, ...flags];
-    const child = this.#spawnNode(name, await this.host(name), ['env', `RUNTIME_DIRECTORY=${folder}`], args);
+    const child = this.#spawnNode(
+      name,
+      await this.host(name),
+      ['env', `RUNTIME_DIRECTORY=${folder}`, `XDG_STATE_HOME=${folder}`],
+      args,
+    );
     return new AgentProcess(child, socketPath(name, folder));
   }
 

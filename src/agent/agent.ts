@@ -2,7 +2,9 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { systemClock } from '../cluster/bridge/system-clock.ts';
 import { NO_KEYS } from '../cluster/input/keys-option.ts';
+import { needsKey } from '../cluster/input/loopback-only.ts';
 import { whenAborted } from '../core/util/deadline.ts';
+import { invalidConfig } from '../core/util/error-helpers.ts';
 import { Cluster, type ClusterOptions, type Delivery, HearsayError } from '../index.ts';
 import { routesOf } from './api/routes.ts';
 import type { AgentContext, MetricSource } from './context.ts';
@@ -22,17 +24,9 @@ import { LiveSettings } from './settings/live-settings.ts';
 import { clusterOptions, readKeys } from './settings/options.ts';
 import type { ReadSettings } from './settings/read.ts';
 import { ShardHealth } from './shard-health.ts';
+import { claimDataFolder } from './system/data-folder.ts';
 import { Operations } from './system/operations.ts';
-import {
-  answers,
-  checkSocketPath,
-  dataFolder,
-  makeRuntimeFolder,
-  membersPath,
-  publish,
-  removeStale,
-  socketPath,
-} from './system/places.ts';
+import { answers, checkSocketPath, makeRuntimeFolder, publish, removeStale, socketPath } from './system/places.ts';
 import { SavedFiles } from './system/saved-files.ts';
 import { View } from './view/view.ts';
 
@@ -49,6 +43,8 @@ export interface AgentSetup {
   readonly settings: ReadSettings;
   /** Reads the settings again from their original sources. */
   readonly readAgain: () => ReadSettings;
+  /** True for a member of `--dev`, which has no data folder. */
+  readonly isDev?: boolean;
 }
 
 /** A member of the cluster with everything that operators need around it. */
@@ -137,12 +133,13 @@ export class Agent implements AgentContext {
     const cluster = (await joinWithNewKeys(values, options, start, log)) ?? (await start(options));
     const agent = new Agent(cluster, log, setup, first);
     try {
+      const folder = setup.isDev ? undefined : await claimDataFolder(values, cluster.name);
       const { keysFile } = values;
       if (keysFile !== undefined)
         await keepKeys(keysFile, existsSync(keysFile) ? readKeys(values) : [], values.keys ?? [], agent);
-      await agent.#operations.restore(values);
+      if (folder !== undefined && !isTransient(values)) await agent.#rememberMembers(folder);
+      await agent.#operations.restore(values, folder);
       await agent.#listen(httpOptions(values, undefined, cluster.self.host));
-      await agent.#rememberMembers();
       await agent.#operations.start(values);
     } catch (error) {
       await agent.leave();
@@ -173,12 +170,14 @@ export class Agent implements AgentContext {
     this.#socket = socket;
   }
 
-  async #rememberMembers(): Promise<void> {
-    const { values } = this.#settings;
-    if (isTransient(values)) return;
-    const folder = dataFolder(values);
-    if (folder !== undefined) await this.#former.keepIn(join(folder, 'members.json'), this.files);
-    else if (this.#socket) await this.#former.keepIn(membersPath(this.cluster.name), this.files);
+  /** Throws when the agent has lost its key since a run with other machines, because it would stay alone unnoticed. */
+  async #rememberMembers(folder: string): Promise<void> {
+    const { keys = [], keysFile } = this.#settings.values;
+    const path = join(folder, 'members.json');
+    const remote = await this.#former.load(path, this.files);
+    if (remote !== undefined && keys.length === 0 && keysFile === undefined)
+      throw invalidConfig(`${needsKey(`the last run knew a member at ${remote}`)}. To forget it, delete ${path}`);
+    this.#former.keep();
   }
 
   /**
@@ -230,7 +229,9 @@ export class Agent implements AgentContext {
     if (others > 0) log.info({}, through ? `joined ${found} through ${through}` : `${found} run here too`);
     else if (through) log.warn({}, `alone: nobody answered at ${through}. The agent keeps trying`);
     else {
-      log.info({}, `alone: start another member with \`hearsay agent --join ${address.replace(/:7946$/, '')}\``);
+      const command = `hearsay agent --join ${address.replace(/:7946$/, '')}`;
+      const reach = keys.length === 0 && !encrypted ? '. To span machines, give all members a key in HEARSAY_KEYS' : '';
+      log.info({}, `alone: start another member with \`${command}\`${reach}`);
       // Without --bind, the agent tries port 7946 first. If it ended up on another port, another process holds 7946.
       if (!address.endsWith(':7946') && this.#settings.values.bind === undefined)
         log.info({}, 'port 7946 belongs to another process: to join that one, `hearsay agent --join 127.0.0.1`');

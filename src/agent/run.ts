@@ -60,7 +60,7 @@ async function live(agents: Agent[], setup: AgentSetup, isDev: boolean, ending: 
 }
 
 /**
- * The setup of a `--dev` member. It is reachable only from this machine, and joins no agent outside its own development
+ * The setup of a `--dev` member. It keeps nothing, is reachable only from this machine, and joins no agent outside its own development
  * cluster.
  */
 function devSetup({ version, settings, readAgain }: AgentSetup, name: string, seed?: string): AgentSetup {
@@ -75,7 +75,7 @@ function devSetup({ version, settings, readAgain }: AgentSetup, name: string, se
         : { join: [seed], http: 'off', dns: 'off', metrics: undefined, handlers: undefined, logLevel: 'warn' }),
     },
   });
-  return { version, settings: adapt(settings), readAgain: () => adapt(readAgain()) };
+  return { version, settings: adapt(settings), readAgain: () => adapt(readAgain()), isDev: true };
 }
 
 function isTerminalGone(): boolean {

@@ -196,14 +196,11 @@ describe('what members say about themselves', () => {
     expect(textOf(toUserEvent(bytesOf('a  b')).payload)).toBe(' b');
   });
 
-  test('reaches scripts in variables without zero bytes, and secrets of the agent do not', () => {
+  test('reaches scripts in variables without zero bytes', () => {
     const self = { name: 'a\0b', tags: { role: 'web', 'my-zone': '1' } } as unknown as Parameters<
       typeof environment
     >[1];
-    const inherited = { PATH: '/bin', HEARSAY_KEYS: 's', HEARSAY_TOKEN: 's', HEARSAY_NAME: 'n' };
-    expect(environment(inherited, self, { event: 'member-join', members: [] })).toEqual({
-      PATH: '/bin',
-      HEARSAY_NAME: 'n',
+    expect(environment(self, { event: 'member-join', members: [] })).toEqual({
       SERF_EVENT: 'member-join',
       SERF_SELF_NAME: 'ab',
       SERF_SELF_ROLE: 'web',

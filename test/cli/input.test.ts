@@ -11,7 +11,7 @@ import { Machine } from './machine.ts';
 
 const machine = new Machine();
 const sample = (name: string): string => repoPath(`test/agent/input/files/${name}`);
-const env = { ...process.env, XDG_RUNTIME_DIR: machine.runtime };
+const env = { ...process.env, XDG_RUNTIME_DIR: machine.runtime, XDG_STATE_HOME: machine.runtime };
 const run = (...args: string[]) => machine.run(args);
 const LONG_NAME = 'köln-checkout-service-5d8f7c9b6d-x7k2p';
 const SHELL_NAME = 'web$(touch x) *';

@@ -20,7 +20,12 @@ export class Machine {
 
   /** Starts a command and leaves it running. */
   start(args: readonly string[], env: Readonly<Record<string, string>> = {}): Program {
-    return this.#folder.node([CLI, ...args], { XDG_RUNTIME_DIR: this.runtime, NO_COLOR: '1', ...env });
+    return this.#folder.node([CLI, ...args], {
+      XDG_RUNTIME_DIR: this.runtime,
+      XDG_STATE_HOME: this.runtime,
+      NO_COLOR: '1',
+      ...env,
+    });
   }
 
   /** Starts an agent on 127.0.0.1 and waits until it is ready. */

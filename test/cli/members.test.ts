@@ -42,7 +42,7 @@ it('members prints ten thousand rows with aligned columns, and no control charac
 
 it('members ends without a word when its reader has gone', async () => {
   const line = `'${process.execPath}' '${CLI}' members | head -1; echo "\${PIPESTATUS[0]}"`;
-  const env = { ...process.env, XDG_RUNTIME_DIR: machine.runtime };
+  const env = { ...process.env, XDG_RUNTIME_DIR: machine.runtime, XDG_STATE_HOME: machine.runtime };
   const { stdout, stderr } = await promisify(execFile)('bash', ['-c', line], { env });
   expect(stderr).toBe('');
   expect(stdout).toMatch(/^evil.*\n0\n$/);

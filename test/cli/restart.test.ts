@@ -34,7 +34,7 @@ async function runBesideWeb(end = (program) => program.signal('SIGTERM'), ...fla
   return web;
 }
 
-it.each(['beside its socket', 'in its data folder'])('an agent remembers its members %s', async (where) => {
+it.each(['in the state folder', 'in its data folder'])('an agent remembers its members %s', async (where) => {
   const flags = where === 'in its data folder' ? ['--data-dir', join(machine.runtime, 'data')] : [];
   await runBesideWeb(undefined, ...flags);
   const { url } = await start(...flags);

@@ -19,8 +19,15 @@ export class AgentProcess {
   private constructor(name: string, args: readonly string[], environment: readonly string[]) {
     this.log = new EventLog(`hearsay agent ${name}`);
     this.socket = join(this.#folder, 'hearsay', `${name}.sock`);
-    // Each agent has a folder of its own for its socket, so none finds another one by itself.
-    const env = [...environment, `XDG_RUNTIME_DIR=${this.#folder}`, process.execPath, MAIN, 'agent'];
+    // Each agent has a folder of its own for its socket and its state, so none finds another one by itself.
+    const env = [
+      `XDG_STATE_HOME=${this.#folder}`,
+      ...environment,
+      `XDG_RUNTIME_DIR=${this.#folder}`,
+      process.execPath,
+      MAIN,
+      'agent',
+    ];
     this.#child = startChild('env', [...env, '--name', name, '--log-format', 'text', ...args], (line) =>
       this.log.push(line),
     );

@@ -13,7 +13,8 @@ const file = (path: string): string => fileURLToPath(new URL(path, import.meta.u
 
 test('an agent works as process 1 of a strict container, and leaves the cluster on SIGTERM', async () => {
   const [gossip, monitoring] = await Promise.all([freePort(), freePort()]);
-  const observer = await AgentProcess.start('witness', '--bind', `127.0.0.1:${gossip}`, '--http', 'off');
+  const key = `HEARSAY_KEYS=${Buffer.alloc(32, 7).toString('base64')}`;
+  const observer = await AgentProcess.startWith([key], 'witness', '--bind', `127.0.0.1:${gossip}`, '--http', 'off');
   cleanup.add(() => observer.stop());
 
   const [root, run] = ['root', 'run'].map((name) => mkdtempSync(join(tmpdir(), `hearsay-${name}-`))) as [
@@ -22,6 +23,8 @@ test('an agent works as process 1 of a strict container, and leaves the cluster 
   ];
   cleanup.add(() => [root, run].map((folder) => rmSync(folder, { recursive: true })));
   const settings = [
+    key,
+    `HEARSAY_DATA_DIR=${run}/data`,
     'HEARSAY_NAME=contained',
     'HEARSAY_BIND=127.0.0.1:0',
     `HEARSAY_JOIN=dns+localhost:${gossip}`,

@@ -9,6 +9,7 @@ import { networkInterfaces } from 'node:os';
 import { Cluster } from 'hearsay';
 import { afterEach, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
 import { CLI, readText } from '../helpers/files.ts';
+import { testFolder } from '../helpers/folders.ts';
 import { listening } from '../helpers/servers.ts';
 import { stopChild } from './children.ts';
 
@@ -21,6 +22,7 @@ const running: ChildProcess[] = [];
 
 beforeAll(() => {
   if (Object.keys(networkInterfaces()).join() !== 'lo') throw new Error('run this with `make interop ARGS=ipv6`');
+  vi.stubEnv('HEARSAY_KEYS', Buffer.alloc(32, 7).toString('base64'));
   mkdirSync(ACCOUNT, { recursive: true });
   for (const [file, text] of Object.entries({ 'ca.crt': pem, token: 'sample', namespace: 'default' }))
     writeFileSync(`${ACCOUNT}/${file}`, text);
@@ -48,6 +50,7 @@ async function startAgent(answer, nodeFlags: string[] = [], settings = {}) {
     ...process.env,
     KUBERNETES_SERVICE_HOST: '127.0.0.1',
     KUBERNETES_SERVICE_PORT: `${await listening(api)}`,
+    XDG_STATE_HOME: testFolder(),
     HEARSAY_JOIN: 'k8s=hearsay',
     HEARSAY_METRICS: ':9101',
     ...settings,

@@ -96,7 +96,7 @@ function toOptions(settings: PeerSettings): ClusterOptions {
     },
     ...(advertisePort === undefined ? {} : { advertise: `127.0.0.1:${advertisePort}` }),
     ...(settings.meta ? { meta: settings.meta } : {}),
-    ...(settings.keys ? { keys: settings.keys } : {}),
+    keys: settings.keys?.length ? settings.keys : 'none',
     ...(settings.label ? { label: settings.label } : {}),
     ...(settings.protocolVersion === undefined ? {} : { protocolVersion: settings.protocolVersion }),
     ...(settings.delegateVersions ? { delegateVersions: settings.delegateVersions } : {}),

@@ -17,7 +17,12 @@ test('members that start together find each other through a table, and so does o
   const listed = async () =>
     (await pool.query('SELECT address FROM hearsay_seeds')).rows.map(({ address }) => address).sort();
   const start = async (name: string) => {
-    const member = await startFromTable(pool, { name, bind: '127.0.0.1:0', profile: 'lan' });
+    const member = await startFromTable(pool, {
+      name,
+      bind: '127.0.0.1:0',
+      profile: 'lan',
+      keys: [Buffer.alloc(32, 7)],
+    });
     onTestFinished(() => member.cluster.stop());
     return member;
   };

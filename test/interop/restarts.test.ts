@@ -46,7 +46,7 @@ test(`consul-template and Prometheus keep all instances through ${RESTARTS} rest
   cleanup.add(() => rmSync(folder, { recursive: true }));
   const [gossip, http, dns, web] = [await freePort(), await freePort(), await freePort(), await freePort()];
   const places = ['--bind', `127.0.0.1:${gossip}`, '--http', `${http}`, '--dns', `127.0.0.1:${dns}`];
-  const start = () => AgentProcess.startWith([`RUNTIME_DIRECTORY=${folder}`], 'first', ...places);
+  const start = () => AgentProcess.startWith([`XDG_STATE_HOME=${folder}`], 'first', ...places);
   let first = await start();
   cleanup.add(() => first.stop());
 

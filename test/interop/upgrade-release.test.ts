@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
-import { afterAll, expect, it, vi } from 'vitest';
+import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import { freePort, stopChild } from './children.ts';
 
 const PRESENT = fileURLToPath(new URL('../..', import.meta.url));
@@ -23,15 +23,15 @@ const POLL = { timeout: 30_000, interval: 200 };
 /** Writes that the cluster makes between two steps of the upgrade. */
 const WRITES_PER_STEP = 40;
 
-const folder = mkdtempSync(join(tmpdir(), 'hearsay-upgrade-'));
+let folder: string;
 const children: ChildProcess[] = [];
-afterAll(async () => {
-  await Promise.all(children.map((child) => stopChild(child)));
+afterEach(async () => {
+  await Promise.all(children.splice(0).map((child) => stopChild(child)));
   rmSync(folder, { recursive: true });
 });
 
 /** What the programs have done and seen. */
-const history = {
+const newHistory = () => ({
   keys: new Set<string>(),
   writes: 0,
   deaths: [] as string[],
@@ -40,9 +40,20 @@ const history = {
   expected: new Map<string, string[]>(),
   delivered: new Map<string, number>(),
   kv: new Set<string>(),
-};
+});
+let history = newHistory();
 /** Lives of programs that all members know, and that are not about to leave. */
 const settled = new Set<string>();
+let lives = 0;
+
+beforeEach(() => {
+  folder = mkdtempSync(join(tmpdir(), 'hearsay-upgrade-'));
+  history = newHistory();
+  settled.clear();
+});
+
+/** The variables of the processes of a build. */
+type Variables = (root: string) => Readonly<Record<string, string>>;
 
 class Program {
   readonly name: string;
@@ -56,11 +67,14 @@ class Program {
     this.port = port;
   }
 
-  start(root: string, seeds: readonly string[]): Promise<unknown> {
-    const version = root === PRESENT ? 'new' : 'old';
+  start(root: string, seeds: readonly string[], env: NodeJS.ProcessEnv): Promise<unknown> {
+    const version = `life-${++lives}`;
     const life = `${this.name} ${version}`;
     this.life = life;
-    this.#child = fork(PROGRAM, [root, this.name, version, `${this.port}`, ...seeds], { execArgv: ['--no-warnings'] });
+    this.#child = fork(PROGRAM, [root, this.name, version, `${this.port}`, ...seeds], {
+      execArgv: ['--no-warnings'],
+      env,
+    });
     children.push(this.#child);
     this.#child.on(
       'message',
@@ -115,13 +129,14 @@ class Agent {
     this.port = port;
   }
 
-  async start(root: string, seeds: readonly string[]): Promise<void> {
+  async start(root: string, seeds: readonly string[], env: NodeJS.ProcessEnv): Promise<void> {
+    const isFirst = this.#url === '';
     const http = `127.0.0.1:${await freePort()}`;
     const args = [
       ...['agent', '--name', this.name, '--bind', `127.0.0.1:${this.port}`, '--http', http, '--dns', 'off'],
       ...['--data-dir', join(folder, this.name), ...seeds.flatMap((seed) => ['--join', seed])],
     ];
-    const options = { env: { XDG_RUNTIME_DIR: folder }, stdio: 'ignore' } as const;
+    const options = { env: { ...env, XDG_RUNTIME_DIR: folder }, stdio: 'ignore' } as const;
     this.#child = spawn(process.execPath, [join(root, 'dist/cli/main.js'), ...args], options);
     children.push(this.#child);
     this.#url = `http://${http}`;
@@ -133,10 +148,10 @@ class Agent {
         ),
       POLL,
     );
-    // The new version has to find the registration in the files of the old one.
-    if (root !== PRESENT) await this.ask('PUT', '/v1/agent/service/register', `{"Name": "db", "Port": ${this.port}}`);
+    // Each later version has to find the registration in the files of the one before.
+    if (isFirst) await this.ask('PUT', '/v1/agent/service/register', `{"Name": "db", "Port": ${this.port}}`);
     this.#isResting = false;
-    this.#writing = this.#write(`${this.name}/${root === PRESENT ? 'new' : 'old'}`);
+    this.#writing = this.#write(`${this.name}/life-${++lives}`);
   }
 
   ask(method: string, path: string, body?: string): Promise<Response> {
@@ -166,8 +181,8 @@ class Agent {
   }
 }
 
-// Guarantee release-3
-it('an upgrade from six releases under load loses no member, write, instance or broadcast', async () => {
+/** Starts six members with the builds `versions`, and restarts them one by one with each build of `rounds`. */
+async function roll(versions: readonly string[], rounds: readonly string[], variables: Variables): Promise<void> {
   const programs: Program[] = [];
   const agents: Agent[] = [];
   for (const name of ['p0', 'p1', 'p2', 'p3']) programs.push(new Program(name, await freePort()));
@@ -195,13 +210,15 @@ it('an upgrade from six releases under load loses no member, write, instance or 
     await vi.waitUntil(() => history.writes >= goal, POLL);
   };
 
-  const versions = [LATEST, RELEASED, PREVIOUS, UNROUTED, EARLIER, ROUTED];
-  for (const [i, member] of all.entries()) await member.start(versions[i] as string, seedsOf(all.slice(0, i)));
+  for (const [i, member] of all.entries())
+    await member.start(versions[i] as string, seedsOf(all.slice(0, i)), variables(versions[i] as string));
   await untilWhole();
-  for (const member of all) {
-    await member.leave();
-    await member.start(PRESENT, seedsOf(all.filter((other) => other !== member)));
-    await untilWhole();
+  for (const root of rounds) {
+    for (const member of all) {
+      await member.leave();
+      await member.start(root, seedsOf(all.filter((other) => other !== member)), variables(root));
+      await untilWhole();
+    }
   }
   await Promise.all([...programs.map((one) => one.call('rest')), ...agents.map((one) => one.rest())]);
 
@@ -224,4 +241,20 @@ it('an upgrade from six releases under load loses no member, write, instance or 
   });
   expect(wrong).toEqual([]);
   expect([...history.expected.values()].flat().length).toBeGreaterThan(all.length * WRITES_PER_STEP);
+}
+
+// Guarantee release-3
+it('an upgrade from six releases under load loses no member, write, instance or broadcast', async () => {
+  await roll([LATEST, RELEASED, PREVIOUS, UNROUTED, EARLIER, ROUTED], [PRESENT], () => ({}));
 }, 240_000);
+
+const KEY = Buffer.alloc(32, 7).toString('base64');
+
+it.each<[string, Variables]>([
+  ['a key', () => ({ GOSSIP_KEY: KEY, HEARSAY_KEYS: KEY })],
+  ["'none'", (root) => (root === PRESENT ? { HEARSAY_KEYS: 'none' } : {})],
+])(
+  'an upgrade from the latest release and back loses nothing, with %s',
+  (_, variables) => roll(Array(6).fill(LATEST), [PRESENT, LATEST], variables),
+  480_000,
+);

@@ -134,7 +134,7 @@ export const CHURN: readonly Scenario[] = [
       const isOffered = async (): Promise<boolean> =>
         (await testbed.view('seed')).instances.some((id) => id.startsWith(`web/${SERVICE}`));
       await within(testbed, 10_000, 'the instance is withdrawn', async () => !(await isOffered()));
-      const options = JSON.stringify({ name: 'web', seeds: [testbed.ipOf('seed')] });
+      const options = JSON.stringify({ name: 'web', seeds: [testbed.ipOf('seed')], keys: 'none' });
       const bare = `require('hearsay').Cluster.start(${options})`;
       testbed.spawn(await testbed.host('web'), [process.execPath, '-e', bare]);
       await within(testbed, 10_000, 'web has joined again', () =>

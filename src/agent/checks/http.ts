@@ -2,7 +2,7 @@ import { type IncomingMessage, request as requestHttp } from 'node:http';
 import { request as requestHttps } from 'node:https';
 import type { CheckWay } from '../services/definition.ts';
 import { type CheckResult, OUTPUT_BYTES } from './result.ts';
-import { tlsOptions } from './target.ts';
+import { shownUrl, tlsOptions } from './target.ts';
 
 type HttpWay = Extract<CheckWay, { readonly type: 'http' }>;
 
@@ -24,7 +24,7 @@ export async function checkHttp(way: HttpWay, signal: AbortSignal): Promise<Chec
   const { statusCode = 0, statusMessage = '' } = response;
   const status = statusCode >= 200 && statusCode < 300 ? 'passing' : statusCode === 429 ? 'warning' : 'critical';
   const text = await beginningOf(response);
-  const output = `HTTP ${way.method} ${way.url}: ${statusCode} ${statusMessage} Output: ${text}`;
+  const output = `HTTP ${way.method} ${shownUrl(way.url)}: ${statusCode} ${statusMessage} Output: ${text}`;
   return { status, output: output.slice(0, OUTPUT_BYTES) };
 }
 

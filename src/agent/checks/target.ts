@@ -12,6 +12,11 @@ export function targetOf(address: string): { readonly host: string; readonly por
   return { host: host || '127.0.0.1', port };
 }
 
+/** A URL as the API and the log show it: without its user and password. A user alone is often a token. */
+export function shownUrl(url: string): string {
+  return url.replace(/^([^/]*\/\/)?[^/?#]*@/, '$1***@');
+}
+
 /**
  * Builds the TLS options of a check. The certificate must match `tlsName`, or the host if there is no `tlsName`. If
  * that name is an IP, no SNI is sent, because SNI must not carry an IP (RFC 6066, section 3).

@@ -4,12 +4,9 @@ import type { Trigger } from './handler-queue.ts';
 // The environment and standard input that Serf gives its event handlers, so that scripts written for Serf run
 // unchanged.
 
-/** Builds the environment variables for a handler script. The agent's secrets are left out. */
-export function environment(inherited: NodeJS.ProcessEnv, self: Member, trigger: Trigger): NodeJS.ProcessEnv {
+/** The environment variables that describe an event to a handler script. */
+export function environment(self: Member, trigger: Trigger): NodeJS.ProcessEnv {
   const env: NodeJS.ProcessEnv = {};
-  for (const [name, value] of Object.entries(inherited)) {
-    if (!/^HEARSAY_.*(KEY|TOKEN)/.test(name)) env[name] = value;
-  }
   for (const [tag, value] of Object.entries(self.tags))
     env[`SERF_TAG_${tag.toUpperCase().replace(/[^A-Z0-9_]/g, '_')}`] = text(value);
   env['SERF_EVENT'] = trigger.event;

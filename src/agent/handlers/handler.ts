@@ -1,11 +1,15 @@
+import { shownCommand } from '../../cluster/seeds/shown-command.ts';
+
 /** The member events that a handler can subscribe to, with Serf's names. */
 const MEMBER_EVENTS = ['member-join', 'member-leave', 'member-failed', 'member-update', 'member-reap'] as const;
 export type MemberEvent = (typeof MEMBER_EVENTS)[number];
 
 /** A script, and when it runs. */
 export interface Handler {
-  /** The handler as it was configured, for logs and to recognize it after a reload. */
+  /** The handler as it was configured, to recognize it after a reload. */
   readonly text: string;
+  /** The handler as logs and reports show it. */
+  readonly shown: string;
   readonly script: string;
   /** Whether the script runs for this event. `name` is the name of a user event. */
   wants(event: MemberEvent | 'user', name?: string): boolean;
@@ -35,6 +39,7 @@ export function parseHandler(text: string): Handler {
   }
   return {
     text,
+    shown: text.slice(0, at + 1) + shownCommand(script),
     script,
     wants: (event, name) => events.some((one) => one === '*' || one === event || one === `${event}:${name}`),
   };

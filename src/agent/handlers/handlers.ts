@@ -82,7 +82,7 @@ export class Handlers {
       if (queue.addUser(event)) this.#run(queue);
       else if (this.#dropped++ === 0) {
         this.#log.warn(
-          { handler: queue.handler.text },
+          { handler: queue.handler.shown },
           'a handler is too slow: events are dropped, /metrics counts them',
         );
       }
@@ -132,15 +132,15 @@ export class Handlers {
     this.#running.delete(queue);
   }
 
-  async #runScript({ text, script }: Handler, trigger: Trigger): Promise<void> {
+  async #runScript({ shown, script }: Handler, trigger: Trigger): Promise<void> {
     const { problem, stdout, stderr } = await runScript(script, {
-      env: environment(process.env, this.#self, trigger),
+      env: environment(this.#self, trigger),
       input: input(trigger),
       timeoutMs: SCRIPT_MS,
       signal: this.#killed.signal,
     });
     this.#runs[problem === undefined ? 'done' : 'failed']++;
-    const fields = { handler: text, event: trigger.event, output: `${stdout}${stderr}`.trimEnd() };
+    const fields = { handler: shown, event: trigger.event, output: `${stdout}${stderr}`.trimEnd() };
     if (problem === undefined) this.#log.debug(fields, 'a handler has run');
     else this.#log.warn({ ...fields, problem }, 'a handler failed');
   }

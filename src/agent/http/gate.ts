@@ -41,10 +41,12 @@ const TOKEN_PROTOCOL = 'token.';
 const PROXY_HEADERS = ['forwarded', 'x-forwarded-for', 'x-real-ip', 'via'] as const;
 
 const SEND_TOKEN = 'Send one in the header "Authorization: Bearer TOKEN".';
+const USE_SOCKET =
+  "Over the agent's unix socket no token is needed: the commands of hearsay use it, and curl does with --unix-socket.";
 
 /**
  * Authorizes requests. There are three ways to be authorized: by using the unix socket, whose file mode says who may
- * open it; by sending a token; or by connecting from this machine.
+ * open it; by sending a token; or, if the agent has no tokens, by connecting from this machine.
  *
  * The last is the weakest, because any web page in a local browser also connects from this machine. So two more rules
  * apply to it. The Host header must name this machine, which defeats DNS rebinding. And cross-origin requests,
@@ -102,10 +104,10 @@ export class HttpGate {
       const why = isProxied ? 'A request that comes through a proxy' : 'A request from another machine';
       throw unauthorized(`${why} needs a token. ${this.#whereTokensAre()}`);
     }
+    if (this.#tokens.length > 0)
+      throw unauthorized(`A request over TCP needs a token. ${this.#whereTokensAre()} ${USE_SOCKET}`);
     if (access === 'write') {
-      throw unauthorized(
-        `Writing over TCP needs a token. ${this.#whereTokensAre()} Over the agent's unix socket no token is needed: the commands of hearsay use it, and curl does with --unix-socket.`,
-      );
+      throw unauthorized(`Writing over TCP needs a token. ${this.#whereTokensAre()} ${USE_SOCKET}`);
     }
     const host = headers['host'] ?? '';
     if (!this.#isOwnHost(host)) {

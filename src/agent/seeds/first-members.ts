@@ -1,3 +1,4 @@
+import { shownSeed } from '../../cluster/seeds/prefixes.ts';
 import { parseSource } from '../../cluster/seeds/sources.ts';
 import { formatHostPort } from '../../core/util/address.ts';
 import { AgentClient } from '../client.ts';
@@ -17,7 +18,7 @@ export interface FirstMembers {
  * machine, so that two local agents find each other without settings.
  */
 export async function findFirstMembers({ join, alone }: Settings): Promise<FirstMembers> {
-  if (join) return { seeds: join.filter((way) => !parseSource(way)), through: join.join(', ') };
+  if (join) return { seeds: join.filter((way) => !parseSource(way)), through: join.map(shownSeed).join(', ') };
   const [first] = alone ? [] : await findAgents();
   if (!first) return { seeds: [], through: '' };
   const { Config, Member } = await AgentClient.ofSocket(first.socket).json<{

@@ -1,6 +1,8 @@
 import { readFile } from 'node:fs/promises';
 import { writeAtomically } from '../../cluster/api/maps/atomic-file.ts';
+import { isOwnIp } from '../../cluster/input/advertise.ts';
 import type { Source } from '../../cluster/seeds/sources.ts';
+import { parseAddressParts, parseIp } from '../../core/util/address.ts';
 import type { Cluster, Member } from '../../index.ts';
 import type { SavedFile, SavedFiles } from '../system/saved-files.ts';
 
@@ -36,16 +38,21 @@ export class FormerMembers implements Source {
   }
 
   /**
-   * Loads the members of the last run from the file `path`. From then on, it saves the members of this run to that
-   * file.
+   * Loads the members of the last run from the file `path`. Returns the address of one on another machine, if there is
+   * any.
    */
-  async keepIn(path: string, files: SavedFiles): Promise<void> {
+  async load(path: string, files: SavedFiles): Promise<string | undefined> {
     const file = files.add(path, () => {
       const saved = { format: MEMBERS_FORMAT, seeds: this.#seeds, members: [...this.#remembered] };
       return writeAtomically(path, [Buffer.from(JSON.stringify(saved))]);
     });
     this.#sought = await read(file, this.#seeds);
     this.#file = file;
+    return this.#sought.map(([, address]) => address).find(isRemote);
+  }
+
+  /** From now on, saves the members of this run to the loaded file. */
+  keep(): void {
     this.#cluster.on('join', (member) => {
       if (this.#remembered.size < REMEMBERED_MAX || this.#remembered.has(member.name)) this.#choose();
     });
@@ -90,6 +97,11 @@ export class FormerMembers implements Source {
     this.#file.changed();
     void this.#file.save();
   }
+}
+
+function isRemote(address: string): boolean {
+  const ip = parseIp(parseAddressParts(String(address))?.host ?? '');
+  return ip !== undefined && !isOwnIp(ip);
 }
 
 async function read(file: SavedFile, seeds: string): Promise<readonly Entry[]> {

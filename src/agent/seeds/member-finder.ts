@@ -22,8 +22,8 @@ export class MemberFinder {
   readonly #cluster: Cluster;
   readonly #log: FinderLog;
   readonly #sources: readonly Source[];
-  /** The last error message of each failing seed source, keyed by the source as it was configured. */
-  readonly #problems = new Map<string, string>();
+  /** The last error message of each failing seed source. */
+  readonly #problems = new Map<Source, string>();
   #timer: NodeJS.Timeout | undefined;
   #failures = 0;
   readonly #ending = new AbortController();
@@ -76,14 +76,14 @@ export class MemberFinder {
   async #ask(source: Source): Promise<string[]> {
     try {
       const addresses = await source.find(this.#ending.signal);
-      if (this.#problems.delete(source.text)) this.#log.info({ source: source.text }, 'members can be looked up again');
+      if (this.#problems.delete(source)) this.#log.info({ source: source.text }, 'members can be looked up again');
       return addresses;
     } catch (error) {
       const { message } = error as Error;
       // Log each problem once, not at every attempt.
-      if (this.#problems.get(source.text) !== message && !this.#isStopped)
+      if (this.#problems.get(source) !== message && !this.#isStopped)
         this.#log.warn({ source: source.text, problem: message }, 'members could not be looked up');
-      this.#problems.set(source.text, message);
+      this.#problems.set(source, message);
       return [];
     }
   }

@@ -2,6 +2,7 @@ import { parseAddressParts } from '../../core/util/address.ts';
 import { parseChoice } from '../../core/util/parse.ts';
 import { encodeRecord } from '../../features/registry/record.ts';
 import { toAnnounced } from '../../features/registry/registration.ts';
+import { shownUrl } from '../checks/target.ts';
 import { joinedObject } from '../input/syntax.ts';
 import { type Author, Fields, isBlank } from './fields.ts';
 
@@ -204,7 +205,7 @@ function wayOf(fields: Fields, { isFile, warn }: Author): CheckWay | undefined {
   if (url) {
     if (/^https?:$/.test(URL.canParse(url) ? new URL(url).protocol : ''))
       return { type: 'http', url, verifiesTls, ...http };
-    fields.complain(`HTTP: expected a URL such as http://127.0.0.1:8080/health, got ${url}`);
+    fields.complain(`HTTP: expected a URL such as http://127.0.0.1:8080/health, got ${shownUrl(url)}`);
   }
   for (const [name, address] of Object.entries({ TCP: tcp, GRPC: grpc.split('/')[0] })) {
     if (address && !hasPort(address))

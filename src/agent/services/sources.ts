@@ -1,10 +1,9 @@
-import { mkdir, readFile } from 'node:fs/promises';
+import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { atomicWriter } from '../../cluster/api/maps/atomic-file.ts';
 import { HearsayError } from '../../index.ts';
 import type { AgentContext } from '../context.ts';
 import type { Settings } from '../settings/table.ts';
-import { dataFolder } from '../system/places.ts';
 import type { SavedFile } from '../system/saved-files.ts';
 import type { CheckDefinition, ServiceDefinition } from './definition.ts';
 import { KvFiles } from './kv-files.ts';
@@ -21,7 +20,7 @@ interface Kept {
   readonly checks: readonly CheckDefinition[];
 }
 
-type ServiceSettings = Pick<Settings, 'services' | 'checks' | 'dataDir'>;
+type ServiceSettings = Pick<Settings, 'services' | 'checks'>;
 
 /**
  * Loads an agent's services from the two sources other than HTTP. One is its settings. The other is a file in which the
@@ -32,30 +31,24 @@ type ServiceSettings = Pick<Settings, 'services' | 'checks' | 'dataDir'>;
 export class ServiceSources {
   readonly #agent: Pick<AgentContext, 'kv' | 'log' | 'files'>;
   readonly #services: LocalServices;
-  readonly #folder: string | undefined;
 
-  constructor(agent: Pick<AgentContext, 'services' | 'kv' | 'log' | 'files'>, settings: ServiceSettings) {
+  constructor(agent: Pick<AgentContext, 'services' | 'kv' | 'log' | 'files'>) {
     this.#agent = agent;
     this.#services = agent.services;
-    this.#folder = dataFolder(settings);
   }
 
   /**
    * Opens the KV store, and registers the services and checks from the settings and from the saved file. Rejects with
-   * ERR_CONFIG_INVALID when the settings are invalid.
+   * ERR_CONFIG_INVALID when the settings are invalid. Without a `folder`, nothing is saved.
    */
-  async start(settings: ServiceSettings): Promise<void> {
+  async start(settings: ServiceSettings, folder: string | undefined): Promise<void> {
     const { kv, files, log } = this.#agent;
-    const folder = this.#folder;
     if (folder === undefined) {
       // If opening fails, each request for a key reports the error.
       kv.open().catch(() => undefined);
       await this.apply(settings);
       return;
     }
-    await mkdir(folder, { recursive: true, mode: 0o700 }).catch((cause: Error) => {
-      throw new HearsayError('ERR_CONFIG_INVALID', `dataDir: ${cause.message}`, { cause });
-    });
     kv.open((map) => new KvFiles(folder, map, files, log)).catch(() => undefined);
     const write = atomicWriter(join(folder, FILE));
     const text = new ServicesText(this.#services);

@@ -20,6 +20,13 @@ export function isUnset(key: string, value: unknown): boolean {
   return value === null || (value === '' && /^(advertise_addr|node_name)$/i.test(key));
 }
 
+/** True for a setting of Consul that closes its API to clients without a token. */
+export function deniesByDefault(key: string, value: unknown): boolean {
+  if (/^acl_default_policy$/i.test(key)) return /^deny$/i.test(String(value));
+  const entries = /^acl$/i.test(key) ? [value].flat().flatMap((block) => Object.entries(block ?? {})) : [];
+  return entries.some(([name, inner]) => deniesByDefault(`acl_${name}`, inner));
+}
+
 const NO_SERVERS = 'there are no servers: all members are equal';
 const NO_MESH = 'hearsay has no service mesh';
 const NO_ACLS = 'hearsay has no ACLs, and enforces none; see "httpTokens"';

@@ -36,7 +36,9 @@ export function httpOptions(settings: Settings, warn?: Warn, advertised?: string
 export function readTokens({ httpTokens }: Settings, warn: Warn = () => undefined): readonly string[] {
   if (httpTokens === undefined) return [];
   try {
-    return tokensIn(readText(httpTokens), warn);
+    const tokens = tokensIn(readText(httpTokens), warn);
+    if (tokens.length > 0) return tokens;
+    throw new Error(`${httpTokens} holds no token; make one with \`openssl rand -hex 32 > ${httpTokens}\``);
   } catch (error) {
     throw invalidConfig(`httpTokens: ${(error as Error).message}`);
   }

@@ -39,9 +39,12 @@ export interface Kind<T> {
 export class SettingRefusal extends Error {
   /** Like `message`, but including the invalid value. */
   readonly detailed: string;
+  /** The invalid value, if it is a text. */
+  readonly value: string | undefined;
 
   constructor(message: string, ...value: [] | [unknown]) {
     super(message);
+    this.value = typeof value[0] === 'string' ? value[0] : undefined;
     this.detailed = value.length === 0 ? message : `${message}, got ${describe(value[0])}`;
   }
 }

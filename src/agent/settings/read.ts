@@ -1,9 +1,11 @@
 import { readdirSync, statSync } from 'node:fs';
 import { join, resolve } from 'node:path';
+import { describe } from '../../cluster/input/describe.ts';
+import { shownCommand } from '../../cluster/seeds/shown-command.ts';
 import { closest } from '../../core/util/misspelling.ts';
 import { type Entry, readEntries } from '../input/document.ts';
 import { InputError, readText, variable, withoutLineEnds } from '../input/text.ts';
-import { FOREIGN_SETTINGS, isUnset, whyUnused } from './foreign.ts';
+import { deniesByDefault, FOREIGN_SETTINGS, isUnset, whyUnused } from './foreign.ts';
 import { historyPath } from './key-history.ts';
 import { type Place, SettingRefusal } from './kinds.ts';
 import {
@@ -43,6 +45,9 @@ export function readSettings(sources: SettingsSources): ReadSettings {
   return new SettingsReader().read(sources);
 }
 
+const NO_DENIAL =
+  'the ACL policy "deny" cannot be enforced, because hearsay has no ACLs. To demand a token from every HTTP client, add --http-tokens FILE; each token then allows everything. To let in everybody on this machine, remove the policy';
+
 interface Given {
   readonly value: unknown;
   readonly from: string;
@@ -52,6 +57,8 @@ class SettingsReader {
   readonly #inFiles = new Map<SettingName, Given>();
   /** Entries of settings folders that were not read. */
   readonly #skipped: string[] = [];
+  /** Where Consul's ACLs are set to deny by default. */
+  #denial: string | undefined;
   readonly #problems: string[] = [];
   readonly #warnings: string[] = [];
 
@@ -67,6 +74,8 @@ class SettingsReader {
     const values = Object.fromEntries(all.map(({ name, value }) => [name, value])) as Settings;
     const origins = Object.fromEntries(all.map(({ name, from }) => [name, from])) as ReadSettings['origins'];
     this.#nameSkipped(values);
+    if (this.#denial !== undefined && values.httpTokens === undefined)
+      this.#problems.push(`${this.#denial}: ${NO_DENIAL}`);
     return { values, origins, problems: this.#problems, warnings: this.#warnings };
   }
 
@@ -88,12 +97,15 @@ class SettingsReader {
   }
 
   #checked(name: SettingName, given: unknown, source: Place['source'], from: string): unknown {
-    const { kind, isSecret } = SETTINGS[name] as Setting;
+    const { kind, isSecret, shown } = SETTINGS[name] as Setting;
     try {
       return kind.read(given, { source, warn: (message) => this.#warnings.push(`${from}: ${message}`) });
     } catch (error) {
       if (!(error instanceof SettingRefusal)) throw error;
-      this.#problems.push(`${from}: ${isSecret ? error.message : error.detailed}`);
+      // A refused handler or seed may be a command with a token, and a failed reload is logged.
+      const detailed =
+        shown && error.value ? `${error.message}, got ${describe(shownCommand(error.value))}` : error.detailed;
+      this.#problems.push(`${from}: ${isSecret ? error.message : detailed}`);
       return undefined;
     }
   }
@@ -144,6 +156,7 @@ class SettingsReader {
    */
   #take({ key, value }: Entry, from: string): void {
     const why = whyUnused(key);
+    if (deniesByDefault(key, value)) this.#denial = from;
     const translated = Object.hasOwn(FOREIGN_SETTINGS, key.toLowerCase())
       ? FOREIGN_SETTINGS[key.toLowerCase()]
       : undefined;

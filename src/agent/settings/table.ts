@@ -1,4 +1,5 @@
 import { DEFAULT_PORT, parseHostPort } from '../../cluster/input/resolve.ts';
+import { shownSeed } from '../../cluster/seeds/prefixes.ts';
 import { parseSource } from '../../cluster/seeds/sources.ts';
 import { parseList, plainName } from '../../core/util/parse.ts';
 import { HANDLER_MEANING, parseHandler } from '../handlers/handler.ts';
@@ -42,6 +43,8 @@ export interface Setting<T = unknown> {
   /** The setting can be given only in a configuration file. */
   readonly isFileOnly?: true;
   readonly isSecret?: true;
+  /** How an entry of the list is shown, if a part of it may be a secret. */
+  readonly shown?: (entry: string) => string;
   /** The setting can change while the agent runs: SIGHUP applies the new value. */
   readonly isLive?: true;
   readonly default?: T;
@@ -88,6 +91,7 @@ export const SETTINGS = {
     help: 'seed to join through: an address, dns+host, dnssrv+name, exec=command or k8s=service',
     flag: '<address>',
     otherwise: 'the first agent of this machine',
+    shown: shownSeed,
     aliases: ['start_join', 'retry_join', 'seeds'],
   },
   alone: {
@@ -217,7 +221,7 @@ export const SETTINGS = {
   httpTokens: {
     kind: text('the path of a file'),
     group: 'http',
-    help: 'file of API tokens, one per line; # begins a comment',
+    help: 'file of API tokens, one per line; all TCP clients then need one',
     flag: '<file>',
     isLive: true,
   },
@@ -297,7 +301,7 @@ export const SETTINGS = {
     group: 'services',
     help: 'folder that keeps registrations and the KV store across restarts',
     flag: '<folder>',
-    otherwise: 'memory only; other agents have the KV store too',
+    otherwise: 'a folder for this agent in ~/.local/state/hearsay',
   },
   dns: {
     kind: LISTEN,
@@ -351,6 +355,7 @@ export const SETTINGS = {
     help: 'event handler, such as member-join,member-leave=./update.sh',
     flag: '<events=script>',
     isLive: true,
+    shown: (handler: string) => parseHandler(handler).shown,
     aliases: ['event_handlers'],
   },
   leaveTimeout: {

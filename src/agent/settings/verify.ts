@@ -57,13 +57,12 @@ function verifyHttp(settings: Settings, warn: Warn): void {
   if (options.server === 'uws') chooseServer(options);
 }
 
-function verifyServices({ services = [], checks = [], dataDir }: Settings, warn: Warn): void {
+function verifyServices({ services = [], checks = [] }: Settings, warn: Warn): void {
   const ids = distinctIds('services', services, INSTANCES_MAX, warn);
   distinctIds('checks', [...services.flatMap((service) => service.checks), ...checks], CHECKS_MAX, warn);
   for (const { id, serviceId } of checks) {
     if (serviceId === '' || ids.has(serviceId)) continue;
     const problem = `checks: ${id}: there is no service ${serviceId} in the settings`;
-    if (dataDir === undefined && !process.env['STATE_DIRECTORY']) throw invalidConfig(problem);
     warn(`${problem}; the agent starts only if a program has registered it before`);
   }
 }

@@ -31,7 +31,7 @@ export class Operations {
   constructor(agent: AgentContext, settings: Settings, former: Source) {
     const { join = [], handlers = [] } = settings;
     this.#agent = agent;
-    this.#services = new ServiceSources(agent, settings);
+    this.#services = new ServiceSources(agent);
     this.#systemd = new Systemd(agent.log);
     this.#handlers = new Handlers(agent.cluster, agent.log, handlers.map(parseHandler));
     this.#finder = new MemberFinder(agent.cluster, agent.log, [
@@ -42,8 +42,8 @@ export class Operations {
   }
 
   /** Loads what the last run has saved. It must finish before any request is served. */
-  restore(settings: Settings): Promise<void> {
-    return this.#services.start(settings);
+  restore(settings: Settings, folder: string | undefined): Promise<void> {
+    return this.#services.start(settings, folder);
   }
 
   /** Resolves after the first search for members. The agent is then ready, even if it has found nobody. */

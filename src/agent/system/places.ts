@@ -42,18 +42,6 @@ export function runtimeFolder(env: NodeJS.ProcessEnv = process.env): string {
   return join(tmpdir(), `hearsay-${process.getuid?.() ?? 'user'}`);
 }
 
-/**
- * The folder for state that survives a restart, if any. For a service, systemd provides it (StateDirectory=hearsay).
- */
-export function dataFolder({ dataDir }: { readonly dataDir?: string | undefined }): string | undefined {
-  return dataDir ?? process.env['STATE_DIRECTORY']?.split(':')[0];
-}
-
-/** Where an agent without a data folder remembers its members, until the machine restarts. */
-export function membersPath(name: string): string {
-  return join(runtimeFolder(), `${fileName(name)}.members.json`);
-}
-
 /** Path of the socket of the agent with this name. */
 export function socketPath(name: string, folder: string = runtimeFolder()): string {
   if (process.platform === 'win32') return PIPE + fileName(name);
@@ -66,7 +54,7 @@ function nameBytesMaxIn(folder: string): number {
 }
 
 /** A member's name, sanitized and shortened for use as a file name. */
-function fileName(name: string, bytesMax = Number.POSITIVE_INFINITY): string {
+export function fileName(name: string, bytesMax = Number.POSITIVE_INFINITY): string {
   const plain = name.replace(/[^\w.-]/g, '_').slice(0, NAME_CHARACTERS);
   if (plain === name && name.length <= bytesMax) return name;
   const hash = createHash('sha256').update(name).digest('hex').slice(0, HASH_CHARACTERS);

@@ -19,7 +19,7 @@ export function agentCommand(version: string): Command {
       `
 Examples:
   hearsay agent                      the first member; a second one on this machine joins it
-  hearsay agent --join 10.0.0.1      a member on another machine
+  hearsay agent --join 10.0.0.1      a member on another machine; all need the same HEARSAY_KEYS
   hearsay agent --config /etc/hearsay
   hearsay agent --dev                three members in one process, for trying things out
 

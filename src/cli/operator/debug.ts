@@ -28,7 +28,7 @@ const ROUTES: Readonly<Record<string, string>> = {
 
 const README = `What \`hearsay debug\` found, for a bug report.
 
-agent.json        the agent: its state, counters and settings; keys and tokens are removed
+agent.json        the agent: its state, counters and settings; keys, tokens and the arguments of commands are removed
 members.json      all members as it sees them, with addresses and tags
 services.json     registered services
 suspicions.json   why members were declared dead, in the last hour
@@ -58,9 +58,13 @@ export function debugCommand(): Command {
       );
       const found = await collect(agent, flags.for);
       const folder = path.replace(/^.*\//, '').replace(/\.tar\.gz$|\.tgz$/, '');
-      const files = Object.entries(found).map(([name, data]) => ({ name: `${folder}/${name}`, data }));
+      const files = Object.entries(found).map(([name, data]) => ({
+        name: `${folder}/${name}`,
+        data,
+        attrs: { mode: '600' },
+      }));
       // Here "-" is the name of a file, and not standard output.
-      if (!writeReport(path === '-' ? './-' : path, gzipSync(createTar(files)))) return;
+      if (!writeReport(path === '-' ? './-' : path, gzipSync(createTar(files)), 0o600)) return;
       if (flags.format === 'json') printJson({ file: path, files: Object.keys(found) });
       else
         process.stdout.write(

@@ -1,6 +1,6 @@
 // What becomes of output that cannot be written. A command goes on to its end, so that it still writes its other
 // reports and exits with the result of its checks.
-import { fstatSync, writeFileSync } from 'node:fs';
+import { chmodSync, fstatSync, statSync, writeFileSync } from 'node:fs';
 import { errorMessage } from '../../core/util/error-message.ts';
 import { EXIT_FAILED } from '../options.ts';
 import { complain } from './output.ts';
@@ -58,11 +58,17 @@ export function watchOutput(): void {
   };
 }
 
-/** Writes a report to a file, or with "-" to standard output. Returns false when the file could not be written. */
-export function writeReport(path: string, content: string | Uint8Array): boolean {
+/**
+ * Writes a report to a file, or with "-" to standard output. Returns false when the file could not be written. `mode`
+ * also applies to a file that exists already.
+ */
+export function writeReport(path: string, content: string | Uint8Array, mode?: number): boolean {
   try {
     if (path === '-') process.stdout.write(content);
-    else writeFileSync(path, content);
+    else {
+      if (mode !== undefined && statSync(path, { throwIfNoEntry: false })?.isFile()) chmodSync(path, mode);
+      writeFileSync(path, content, { mode });
+    }
     return true;
   } catch (error) {
     reportLoss(path, error);

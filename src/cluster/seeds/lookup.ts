@@ -3,7 +3,7 @@ import { printable } from '../../core/util/printable.ts';
 import { seedProblems } from '../input/checks.ts';
 import { invalidValue } from '../input/describe.ts';
 import { inTime } from './in-time.ts';
-import { SEED_FUNCTION, splitSource } from './prefixes.ts';
+import { SEED_FUNCTION, shownSeed, splitSource } from './prefixes.ts';
 
 /**
  * Returns the present seeds, "host:port" each, for example from a cloud's API. It is called at the start and at each
@@ -30,7 +30,7 @@ export interface SourceResult {
  */
 export type SeedLookup = (source: string, stopped?: AbortSignal) => Promise<SourceResult>;
 
-/** Reads the option `seeds`. */
+/** Reads the option `seeds`, and returns them as they may be shown. Only `lookUp` knows the whole of a command. */
 export function readSeeds(given: unknown): SourceResult & { readonly lookUp: SeedLookup } {
   if (typeof given === 'function')
     return {
@@ -41,11 +41,17 @@ export function readSeeds(given: unknown): SourceResult & { readonly lookUp: See
   const problems = Array.isArray(given)
     ? seedProblems(given, (seed) => splitSource(seed) !== undefined)
     : [invalidValue('seeds', given, 'an array of "host:port", or a function that returns one')];
-  return { seeds: problems.length > 0 ? [] : [...(given as string[])], problems, lookUp: askPrefixed };
-}
-
-function askPrefixed(source: string, stopped?: AbortSignal): Promise<SourceResult> {
-  return ask(source, async () => (await import('./sources.ts')).parseSource(source)?.find(stopped));
+  const written = new Map<string, string>();
+  const seeds = (problems.length > 0 ? [] : (given as string[])).map((seed, i) => {
+    const short = shownSeed(seed);
+    // Two commands may begin with the same word.
+    const shown = (written.get(short) ?? seed) === seed ? short : `${short} (${i + 1})`;
+    written.set(shown, seed);
+    return shown;
+  });
+  const lookUp: SeedLookup = (shown, stopped) =>
+    ask(shown, async () => (await import('./sources.ts')).parseSource(written.get(shown) ?? shown)?.find(stopped));
+  return { seeds, problems, lookUp };
 }
 
 async function ask(source: string, find: () => Promise<unknown>): Promise<SourceResult> {

@@ -1,3 +1,5 @@
+import { shownCommand } from './shown-command.ts';
+
 const EXAMPLES: Readonly<Record<string, string>> = {
   'dns+': 'dns+gossip.example.com:7946',
   'dnssrv+': 'dnssrv+_gossip._tcp.example.com',
@@ -15,6 +17,11 @@ export function splitSource(text: string): { readonly prefix: string; readonly r
   if (text === prefix)
     throw new Error(`"${text}" does not say where to look; expected for example ${EXAMPLES[prefix]}`);
   return { prefix, rest: text.slice(prefix.length) };
+}
+
+/** A seed as logs and reports show it. */
+export function shownSeed(seed: string): string {
+  return seed.replace(/(?<=^exec=).*/s, shownCommand);
 }
 
 /** Whether a seed stands for a list of addresses that has to be looked up. */

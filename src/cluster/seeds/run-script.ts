@@ -6,6 +6,7 @@ const OUTPUT_BYTES = 8 * 1024;
 const LINGER_MS = 200;
 
 export interface ScriptOptions {
+  /** Variables beside those of scriptEnvironment(). */
   readonly env?: NodeJS.ProcessEnv;
   readonly input?: string | Uint8Array;
   /** After this time, the script and all processes that it has started are killed, ms. */
@@ -36,7 +37,7 @@ export async function runScript(script: string | readonly string[], options: Scr
 
 function run(
   script: string | readonly string[],
-  { env = process.env, input = '', timeoutMs, outputBytes = OUTPUT_BYTES, signal }: ScriptOptions,
+  { env, input = '', timeoutMs, outputBytes = OUTPUT_BYTES, signal }: ScriptOptions,
 ): Promise<ScriptResult> {
   return new Promise((resolve, reject) => {
     signal?.throwIfAborted();
@@ -45,7 +46,12 @@ function run(
     const [file, args] = typeof script === 'string' ? [script, []] : [script[0] as string, script.slice(1)];
     const shell = typeof script === 'string';
     const { spawn } = process.getBuiltinModule('node:child_process');
-    const child = spawn(file, args, { shell, env, detached: !isWindows, windowsHide: true });
+    const child = spawn(file, args, {
+      shell,
+      env: { ...scriptEnvironment(), ...env },
+      detached: !isWindows,
+      windowsHide: true,
+    });
     // When the system cannot start another process, the error arrives asynchronously, and the child has no streams.
     child.once('error', reject);
     const stdout = tail(child.stdout, outputBytes);
@@ -79,6 +85,11 @@ function run(
       });
     });
   });
+}
+
+/** What every script inherits: the variables of this process, without the keys and tokens of hearsay. */
+function scriptEnvironment(): NodeJS.ProcessEnv {
+  return Object.fromEntries(Object.entries(process.env).filter(([name]) => !/^HEARSAY_.*(KEY|TOKEN)/i.test(name)));
 }
 
 /** Keeps the last bytes of a stream. */

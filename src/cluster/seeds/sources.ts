@@ -5,13 +5,13 @@ import { formatAddress, formatIp } from '../../core/util/address.ts';
 import { parseList } from '../../core/util/parse.ts';
 import { parseHostPort, resolveHost } from '../input/resolve.ts';
 import { kubernetesMembers } from './kubernetes.ts';
-import { splitSource } from './prefixes.ts';
+import { shownSeed, splitSource } from './prefixes.ts';
 import { runScript } from './run-script.ts';
 import { resolveSrv } from './srv.ts';
 
 /** A source of member addresses, which is queried anew each time. It rejects with a human-readable Error. */
 export interface Source {
-  /** The source as the program wrote it. */
+  /** The source as logs show it. */
   readonly text: string;
   /** Returns the current addresses. An address may lack a port, and is then tried like any seed without a port. */
   find(signal?: AbortSignal): Promise<string[]>;
@@ -27,7 +27,7 @@ const COMMAND_OUTPUT_BYTES = 1024 * 1024;
  */
 export function parseSource(text: string): Source | undefined {
   const source = splitSource(text);
-  return source && { text, find: (signal) => (FINDERS[source.prefix] as Finder)(source.rest, signal) };
+  return source && { text: shownSeed(text), find: (signal) => (FINDERS[source.prefix] as Finder)(source.rest, signal) };
 }
 
 type Finder = (rest: string, signal: AbortSignal | undefined) => Promise<string[]>;

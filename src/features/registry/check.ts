@@ -70,8 +70,12 @@ export function planCheck(check: Check, host: string, port: number): CheckPlan |
   return EXPECTED;
 }
 
-async function checkHttp(url: URL, signal: AbortSignal): Promise<void> {
-  const response = await fetch(url, { signal, redirect: 'manual' }).catch((error: Error) => {
+async function checkHttp(given: URL, signal: AbortSignal): Promise<void> {
+  // fetch() refuses a URL with a password, and quotes it in the error, which others may read.
+  const url = Object.assign(new URL(given), { username: '', password: '' });
+  const login = Buffer.from(decodeURIComponent(`${given.username}:${given.password}`)).toString('base64');
+  const headers = url.href === given.href ? {} : { authorization: `Basic ${login}` };
+  const response = await fetch(url, { signal, headers, redirect: 'manual' }).catch((error: Error) => {
     // fetch() rejects with the unhelpful message "fetch failed", so report the error's cause instead.
     throw error.cause instanceof Error ? new Error(`${url}: ${error.cause.message || error.cause.name}`) : error;
   });

@@ -28,8 +28,8 @@ async function startAgent(dataDir?: string) {
   const cluster = joined(1, { seed: 1 }).cluster('n0');
   const [context, clock] = [fakeContext(cluster), new TestClock()];
   const services = new LocalServices(cluster, context.log, clock);
-  const sources = new ServiceSources({ ...context, services }, { dataDir });
-  await sources.start({ dataDir });
+  const sources = new ServiceSources({ ...context, services });
+  await sources.start({}, dataDir);
   const stop = () => {
     services.close();
     return context.files.close();

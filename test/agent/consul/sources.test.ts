@@ -13,13 +13,13 @@ import { TestClock } from '../view/stubs.ts';
 const folder = suiteFolder();
 
 /** An agent's services, as after a start with these settings. */
-async function start(settings: Parameters<ServiceSources['start']>[0], clock = new TestClock()) {
+async function start(settings: Parameters<ServiceSources['start']>[0] & { dataDir?: string }, clock = new TestClock()) {
   const sim = new Simulation({ seed: 1 });
   sim.addNodes(1);
   const context = fakeContext(sim.cluster('n0'));
   const services = new LocalServices(sim.cluster('n0'), context.log, clock);
-  const sources = new ServiceSources({ ...context, services }, settings);
-  await sources.start(settings);
+  const sources = new ServiceSources({ ...context, services });
+  await sources.start(settings, settings.dataDir);
   const statuses = (): object =>
     Object.fromEntries(services.checks.map(({ running }) => [running.definition.id, running.status]));
   return { kv: context.kv, files: context.files, services, sources, statuses, registry: sim.cluster('n0').registry() };

@@ -5,7 +5,8 @@ import { pathToFileURL } from 'node:url';
 
 const [root, name, life, port, ...seeds] = process.argv.slice(2);
 const { Cluster } = await import(pathToFileURL(`${root}/dist/esm/index.js`).href);
-const cluster = await Cluster.start({ name, bind: `127.0.0.1:${port}`, seeds });
+const keys = process.env.GOSSIP_KEY ? [process.env.GOSSIP_KEY] : [];
+const cluster = await Cluster.start({ name, bind: `127.0.0.1:${port}`, seeds, keys });
 const note = (type, fields) => process.send({ type, ...fields });
 cluster.on('dead', (member) => note('dead', { name: member.name }));
 cluster.on('message', ({ data }) => note('message', { id: Buffer.from(data).toString().trim() }));
