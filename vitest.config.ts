@@ -69,7 +69,7 @@ export default defineConfig({
       new URL('scripts/typescript.mjs', import.meta.url).href,
     ],
     // Tests need no public certificates, and loading them triples the start of each process.
-    env: { NODE_EXTRA_CA_CERTS: '', HEARSAY_KEYS: '' },
+    env: { NODE_EXTRA_CA_CERTS: '' },
     experimental: { viteModuleRunner: isCovering, nodeLoader: false },
     coverage: { include: ['src/**/*.ts'], reporter: ['text-summary', 'html'], reportOnFailure: true },
     server: { deps: { external: [/\/(dist|modules)\//] } },

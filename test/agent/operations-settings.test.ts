@@ -15,7 +15,7 @@ test('a wrong handler, source or address is named, and what was expected in its 
   expect(problems).toEqual([
     expect.stringMatching(/^--join: expected an address .*, dns\+host, .*, got "k8s="$/),
     expect.stringMatching(/^--metrics: expected "host:port", .*, got "1:99999"$/),
-    expect.stringMatching(/^--handler: expected .* member-join, .*, got "member-joined=x"$/),
+    expect.stringMatching(/^--handler: expected .* member-join, .*, got "member-joined …"$/),
   ]);
 });
 

@@ -30,7 +30,7 @@ it('once an agent has tokens, a local client needs one, and the unix socket does
   const statuses = (headers = {}) =>
     Promise.all(
       [
-        'PUT /v1/hearsay/maps/flags/values/theme',
+        'PUT /v1/hearsay/maps/flags/value?key=theme',
         'PUT /v1/kv/a',
         'GET /v1/agent/members',
         'GET /metrics',
@@ -45,7 +45,8 @@ it('once an agent has tokens, a local client needs one, and the unix socket does
   expect(await statuses({ authorization: `Bearer ${TOKEN}` })).toEqual([200, 200, 200, 200, 200]);
 
   writeFileSync(tokens, '');
-  expect((await machine.run(['reload'])).output).toContain('holds no token');
+  agent.signal('SIGHUP');
+  await agent.until('holds no token');
   expect(await statuses()).toEqual([401, 401, 401, 401, 200]);
 });
 
@@ -104,7 +105,8 @@ it('no report has the arguments of a command or the password of a check, and no 
   }
   const shown = (await machine.run(['config', 'show', config], env)).output;
   writeFileSync(config, JSON.stringify({ ...settings, handlers: ['./notify --token=SECRET'] }));
-  expect((await machine.run(['reload'])).code).toBe(1);
+  agent.signal('SIGHUP');
+  await agent.until('the settings stay as they are');
 
   const archive = machine.write('report.tar.gz', 'an older report');
   expect((await machine.run(['debug', '--for', '500ms', archive])).code).toBe(0);
@@ -120,10 +122,7 @@ it("a program's check sends the password of its URL, and does not report it", as
   );
   onTestFinished(() => void server.close());
   const port = await listening(server);
-  const lines: string[] = [];
-  const log = (...parts: unknown[]) => void lines.push(JSON.stringify(parts));
-  const cluster = await startNode('a', { logger: { info: log, warn: log } });
-  await cluster.registry().register({ name: 'web', port, check: { http: `http://user:SE%40CRET@127.0.0.1:${port}/` } });
-  await expect.poll(() => lines.join(), POLL).toContain(`http://127.0.0.1:${port}/ answered 503`);
-  expect(lines.join()).not.toContain('CRET');
+  const check = { http: `http://user:SE%40CRET@127.0.0.1:${port}/` };
+  const web = await (await startNode('a')).registry().register({ name: 'web', port, check });
+  await expect.poll(() => web.problem, POLL).toBe(`http://127.0.0.1:${port}/ answered 503`);
 });

@@ -7,6 +7,7 @@ import { freeAddress } from '../helpers/servers.ts';
 import { ANY_PORT, Machine } from './machine.ts';
 
 const POLL = { timeout: TIMEOUT_MS, interval: 20 };
+const OPEN = { HEARSAY_KEYS: 'none' };
 let machine: Machine;
 beforeEach(() => {
   machine = new Machine();
@@ -35,7 +36,7 @@ test('the HTTP API and /healthz answer during the first lookup', LONG, async () 
   const [http, metrics] = [await freeAddress(), await freeAddress()];
   const began = `${machine.runtime}/began`;
   const lookup = `exec=touch ${began}; while [ -e ${began} ]; do sleep 0.05; done`;
-  const agent = start(['--http', http, '--metrics', metrics, '--join', lookup]);
+  const agent = start(['--http', http, '--metrics', metrics, '--join', lookup], OPEN);
   await expect.poll(() => existsSync(began), POLL).toBe(true);
   for (const url of [`${http}/v1/agent/self`, `${metrics}/healthz`])
     expect((await fetch(`http://${url}`)).status, agent.output).toBe(200);
@@ -43,7 +44,8 @@ test('the HTTP API and /healthz answer during the first lookup', LONG, async () 
 
 test('an empty lookup is repeated with --rejoin-interval 0', LONG, async () => {
   const seed = await startNode('seed');
-  await machine.agent('a', '--rejoin-interval', '0', '--join', `exec=cat ${machine.write('list', '')}`);
+  const lookup = `exec=cat ${machine.write('list', '')}`;
+  await start(['--http', '0', '--rejoin-interval', '0', '--join', lookup], OPEN).until(/a is ready/);
   machine.write('list', seed.self.address);
   await untilMembers(seed, (members) => members.length === 2);
 });

@@ -11,7 +11,7 @@ const KEYS = [Buffer.alloc(32, 0xfb), Buffer.alloc(16, 1)];
 const KEYS_TEXT = `${KEYS[0].toString('base64url')}, ${KEYS[1].toString('base64')}\n`;
 
 test('options of a cluster as text give the settings of their clean form', () => {
-  const settingsOf = (options) => resolveOptions({ name: 'a', ...options });
+  const settingsOf = (options) => ({ ...resolveOptions({ name: 'a', ...options }), hooks: undefined });
   expect(
     settingsOf({
       bind: { host: '127.0.0.1', port: '7000' },
@@ -47,7 +47,8 @@ test('options of a cluster as text give the settings of their clean form', () =>
 
 test('so do those of a leaf and of a map', () => {
   expect(leafSettings({ name: 'l', seeds: 'a,b', port: '9', keys: KEYS_TEXT, unref: 'yes' })).toEqual({
-    ...leafSettings({ name: 'l', seeds: ['a', 'b'], port: 9, unref: true }),
+    ...leafSettings({ name: 'l', seeds: ['a', 'b'], port: 9, keys: KEYS, unref: true }),
+    lookUp: expect.any(Function),
     keys: KEYS.map((key) => new Uint8Array(key)),
   });
   expect(resolveMapOptions({ strategy: ['range'] })).toEqual(resolveMapOptions({ strategy: 'range' }));

@@ -258,9 +258,11 @@ describe('options that are refused', () => {
 describe('options that are accepted', () => {
   it('a port alone binds to all addresses, as in Go', LONG, async () => {
     const port = await freePort();
-    const a = await startNode('a', { bind: `:${port}`, advertise: '127.0.0.1' });
+    const a = await startNode('a', { bind: `:${port}`, advertise: '127.0.0.1', keys: 'none' });
     expect(a.self.address).toBe(`127.0.0.1:${port}`);
-    await expect(startNode('b', { bind: `0.0.0.0:${port}` })).rejects.toMatchObject({ code: 'ERR_BIND_FAILED' });
+    await expect(startNode('b', { bind: `0.0.0.0:${port}`, keys: 'none' })).rejects.toMatchObject({
+      code: 'ERR_BIND_FAILED',
+    });
   });
 
   it('an option that is undefined has its default value', async () => {

@@ -9,7 +9,7 @@ import { silentSeed } from '../helpers/servers.ts';
 // Only Linux has all of 127.0.0.0/8. It sends from 127.0.0.1 unless a socket is bound to another address.
 it.runIf(HAS_LOOPBACK_RANGE).each([
   ['bound to it', [], (ip) => ({ bind: `${ip}:0` })],
-  ['bound to all', [], (ip) => ({ bind: '0.0.0.0:0', advertise: ip })],
+  ['bound to all', 'none', (ip) => ({ bind: '0.0.0.0:0', advertise: ip })],
   ['bound to all, with keys', [Buffer.alloc(16, 1)], (ip) => ({ bind: '0.0.0.0:0', advertise: ip })],
 ])('a member on a second address is recognised as the sender: %s', LONG, async (_, keys, placeAt) => {
   const a = await startNode('a', { keys, ...placeAt('127.0.0.2') });

@@ -29,6 +29,7 @@ function host(
   const transport = new FakeTransport();
   const { settings, hooks } = resolveOptions({
     name: 'a',
+    keys: 'none',
     thread: 'inline',
     profile: 'local',
     backend: 'js',

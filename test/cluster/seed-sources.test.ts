@@ -6,12 +6,15 @@ import { startNode, untilMembers } from '../helpers/clusters.ts';
 import { LONG } from '../helpers/long.ts';
 import { freeAddress } from '../helpers/servers.ts';
 
+/** A lookup may find any address, so it needs this or a key. */
+const keys = 'none';
+
 describe.each(['worker', 'inline'] as const)('with thread: %s', (thread) => {
   test('a function is called again after it has failed and has listed nobody', LONG, async () => {
     const a = await startNode('a', { thread: 'inline' });
     const seeds = vi.fn(async () => ['no address:x', a.self.address]);
     seeds.mockRejectedValueOnce(new Error('throttled')).mockResolvedValueOnce([]);
-    const b = await startNode('b', { thread, seeds });
+    const b = await startNode('b', { thread, seeds, keys });
     await untilMembers(b, (members) => members.length === 2);
     expect(seeds.mock.calls.length).toBeGreaterThanOrEqual(3);
   });
@@ -20,7 +23,7 @@ describe.each(['worker', 'inline'] as const)('with thread: %s', (thread) => {
     const signals: AbortSignal[] = [];
     let isStarted = false;
     const seeds = ({ signal }) => (isStarted ? new Promise(() => signals.push(signal)) : []);
-    const node = await startNode('a', { thread, seeds });
+    const node = await startNode('a', { thread, seeds, keys });
     isStarted = true;
     await vi.waitUntil(() => signals.length > 0, { timeout: 50_000 });
     await node.stop();
@@ -29,14 +32,14 @@ describe.each(['worker', 'inline'] as const)('with thread: %s', (thread) => {
 
   test("an address without a port that a command prints is tried at the node's own port", LONG, async () => {
     const { port } = (await startNode('a', { thread: 'inline', bind: '127.0.0.2:0' })).self;
-    const b = await startNode('b', { thread, bind: `127.0.0.3:${port}`, seeds: ['exec=echo 127.0.0.2'] });
+    const b = await startNode('b', { thread, keys, bind: `127.0.0.3:${port}`, seeds: ['exec=echo 127.0.0.2'] });
     await untilMembers(b, (members) => members.some(({ name }) => name === 'a'));
   });
 
   test('a prefix is looked up before start() resolves', LONG, async () => {
     const { address } = (await startNode('a', { thread: 'inline' })).self;
     for (const seed of [`dns+${address.replace('127.0.0.1', 'localhost')}`, `exec=echo ${address}`]) {
-      const b = await startNode(seed.slice(0, 3), { thread, seeds: [seed], requireJoin: true });
+      const b = await startNode(seed.slice(0, 3), { thread, keys, seeds: [seed], requireJoin: true });
       expect(b.member('a')?.status).toBe('alive');
     }
   });
@@ -45,7 +48,12 @@ describe.each(['worker', 'inline'] as const)('with thread: %s', (thread) => {
 test('two members that have each found only themselves meet long before the next interval', LONG, async () => {
   const addresses = [await freeAddress(), await freeAddress()];
   let isListed = false;
-  const options = (bind: string) => ({ bind, rejoinIntervalMs: 600_000, seeds: () => (isListed ? addresses : [bind]) });
+  const options = (bind: string) => ({
+    bind,
+    keys,
+    rejoinIntervalMs: 600_000,
+    seeds: () => (isListed ? addresses : [bind]),
+  });
   const [a] = await Promise.all(addresses.map((bind, i) => startNode(`n${i}`, options(bind))));
   isListed = true;
   await untilMembers(a, (members) => members.length === 2);
@@ -53,7 +61,7 @@ test('two members that have each found only themselves meet long before the next
 
 test('a leaf takes a function', LONG, async () => {
   const { address } = (await startNode('a')).self;
-  const leaf = await Cluster.start({ role: 'leaf', seeds: async () => [address] });
+  const leaf = await Cluster.start({ role: 'leaf', keys, seeds: async () => [address] });
   onTestFinished(() => leaf.stop());
   await expect.poll(() => leaf.cores, { timeout: 50_000 }).toEqual([address]);
 });
@@ -63,10 +71,12 @@ test.each([
   [() => [], 'seeds(): it lists no address'],
   [() => '10.0.0.1', 'seeds(): result: expected an array of "host:port", got "10.0.0.1"'],
   [() => ['exec=exit 0'], 'a prefix works only in the option `seeds`'],
-  [['exec=exit 4'], 'exec=exit 4: it exited with code 4'],
+  [['exec=exit 4'], 'exec=exit …: it exited with code 4'],
   [['dnssrv+'], 'expected for example dnssrv+_gossip._tcp.example.com'],
 ])('a required join names the problem of its source: %#', async (seeds, problem) => {
-  await expect(startNode('a', { thread: 'inline', seeds: seeds as never, requireJoin: true })).rejects.toThrow(problem);
+  await expect(startNode('a', { thread: 'inline', keys, seeds: seeds as never, requireJoin: true })).rejects.toThrow(
+    problem,
+  );
 });
 
 test('a function that hangs is aborted after 10 s', async () => {

@@ -33,7 +33,15 @@ async function sharedHost(backend: 'js' | 'auto') {
   const transport = new FakeTransport();
   transport.connectResult = () => new Promise(() => {});
   const tuning = { gossipIntervalMs: 0, probeIntervalMs: 0 };
-  const { settings, hooks } = resolveOptions({ name: 'a', thread: 'inline', backend, rngSeed: 1, transport, tuning });
+  const { settings, hooks } = resolveOptions({
+    name: 'a',
+    keys: 'none',
+    thread: 'inline',
+    backend,
+    rngSeed: 1,
+    transport,
+    tuning,
+  });
   const runs = [];
   const events = (batch, taken) => {
     runs.push(...batch);

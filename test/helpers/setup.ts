@@ -3,6 +3,9 @@ import { afterEach, vi } from 'vitest';
 import './byte-equality.ts';
 import { endPendingCalls } from './pending-calls.ts';
 
+// A key in the developer's shell would reach every member and agent.
+delete process.env['HEARSAY_KEYS'];
+
 // Test files share their process.
 afterEach(({ task }) => {
   if (!task.concurrent) endPendingCalls();

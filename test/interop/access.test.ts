@@ -144,7 +144,7 @@ test('a member without a key sends nothing to an address that it is given later'
   const udp = createSocket('udp4', (bytes) => arrived.push(`${bytes}`)).bind(7990, LAN);
   onTestFinished(() => void [tcp.close(), udp.close()]);
   await Promise.all([once(tcp, 'listening'), once(udp, 'listening')]);
-  await using cluster = await Cluster.start({ logger: {} });
+  await using cluster = await Cluster.start({});
   await expect(cluster.join([`${LAN}:7990`])).rejects.toThrow(BOTH_WAYS);
   await expect(cluster.send(`${LAN}:7990`, 'x', { reliable: true })).rejects.toThrow(BOTH_WAYS);
   await Promise.allSettled([cluster.send(`${LAN}:7990`, 'x'), cluster.admin.pingAt('b', `${LAN}:7990`)]);
@@ -167,7 +167,7 @@ test("a transport of the program that listens on the network needs a key or 'non
 });
 
 test('members and leaves without a key meet on the loopback address of IPv6', async () => {
-  await using first = await Cluster.start({ seeds: ['::1'] });
+  await using first = await Cluster.start({ name: 'first', seeds: ['::1'] });
   await using second = await Cluster.start({ seeds: ['::1'], requireJoin: true });
   await using _leaf = await Cluster.start({ role: 'leaf', seeds: ['::1'], port: 7999, requireJoin: true });
   expect(second.member(first.name)?.address).toBe('[::1]:7946');

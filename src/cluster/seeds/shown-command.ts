@@ -3,5 +3,5 @@
  * assignment, that is the variable's name.
  */
 export function shownCommand(command: string): string {
-  return command.trim().replace(/[\s=;&|<>].*/s, ' …');
+  return command.trim().replace(/[\s=;&|<>].+/s, ' …');
 }

@@ -1,4 +1,4 @@
-import { writeFileSync } from 'node:fs';
+import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { readEntry, writeEntry } from '../../../src/agent/services/kv-store.ts';
@@ -19,6 +19,7 @@ async function start(settings: Parameters<ServiceSources['start']>[0] & { dataDi
   const context = fakeContext(sim.cluster('n0'));
   const services = new LocalServices(sim.cluster('n0'), context.log, clock);
   const sources = new ServiceSources({ ...context, services });
+  if (settings.dataDir) mkdirSync(settings.dataDir, { recursive: true });
   await sources.start(settings, settings.dataDir);
   const statuses = (): object =>
     Object.fromEntries(services.checks.map(({ running }) => [running.definition.id, running.status]));

@@ -31,17 +31,24 @@ describe('who may ask the agent what', () => {
     expect(outcome('write', { isLocalSocket: true }, {})).toBe('allowed');
   });
 
-  test('this machine may read without a token, and write with one', () => {
-    expect(outcome('read', LOCAL)).toBe('allowed');
-    expect(outcome('read', { ...LOCAL, remote: '0000:0000:0000:0000:0000:ffff:7f00:0001' })).toBe('allowed');
-    expect(outcome('write', LOCAL)).toMatch(/^401 .*--unix-socket/);
+  test('this machine may read while the agent has no tokens, and write with one', () => {
+    expect(outcome('read', LOCAL, {})).toBe('allowed');
+    expect(outcome('read', { ...LOCAL, remote: '0000:0000:0000:0000:0000:ffff:7f00:0001' }, {})).toBe('allowed');
+    expect(outcome('write', LOCAL, {})).toMatch(/^401 .*--unix-socket/);
     expect(outcome('write', withHeaders(LOCAL, BEARER))).toBe('allowed');
   });
 
-  test('programs on this machine may register themselves without a token, others as they may write', () => {
-    expect(outcome('local', LOCAL)).toBe('allowed');
-    expect(outcome('local', withHeaders(LOCAL, { origin: 'http://evil.example' }))).toMatch(/^403 /);
-    expect(outcome('local', withHeaders(LOCAL, { host: 'evil.example' }))).toMatch(/^421 /);
+  test.each(['read', 'local', 'write'] as const)('once there are tokens, this machine needs one for %s', (access) => {
+    expect(outcome(access, LOCAL)).toMatch(/^401 .*Bearer TOKEN.*--unix-socket/);
+    expect(outcome(access, withHeaders(LOCAL, { 'x-consul-token': '' }))).toMatch(/^401 .*needs a token/);
+    expect(outcome(access, withHeaders(LOCAL, BEARER))).toBe('allowed');
+    expect(outcome(access, { isLocalSocket: true })).toBe('allowed');
+  });
+
+  test('programs on this machine may register at an agent without tokens, others as they may write', () => {
+    expect(outcome('local', LOCAL, {})).toBe('allowed');
+    expect(outcome('local', withHeaders(LOCAL, { origin: 'http://evil.example' }), {})).toMatch(/^403 /);
+    expect(outcome('local', withHeaders(LOCAL, { host: 'evil.example' }), {})).toMatch(/^421 /);
     expect(outcome('local', REMOTE)).toMatch(/^401 /);
     expect(outcome('local', withHeaders(REMOTE, BEARER))).toMatch(/^403 .*--allow-remote-write/);
     expect(outcome('local', withHeaders(REMOTE, BEARER), { tokens: [TOKEN], allowsRemoteWrite: true })).toBe('allowed');
@@ -62,7 +69,7 @@ describe('who may ask the agent what', () => {
     expect(outcome('read', { remote: '' })).toMatch(/^401 /);
   });
 
-  test('a wrong token is refused, also where none is needed', () => {
+  test('a wrong token is refused', () => {
     for (const headers of [
       { authorization: 'Bearer wrong' },
       { authorization: 'Basic YTpi' },
@@ -73,13 +80,12 @@ describe('who may ask the agent what', () => {
     }
   });
 
-  test('while no token is configured, one that is sent is ignored, and so is an empty one', () => {
+  test('while no token is configured, one that is sent is ignored', () => {
     const leftOver = { 'x-consul-token': 'of-consul' };
     expect(outcome('local', withHeaders(LOCAL, leftOver), {})).toBe('allowed');
     expect(outcome('write', withHeaders(LOCAL, leftOver), {})).toMatch(/^401 /);
     expect(outcome('read', withHeaders(REMOTE, BEARER), {})).toMatch(/^401 /);
     expect(outcome('read', withHeaders(LOCAL, { ...BEARER, host: 'evil.example' }), {})).toMatch(/^421 /);
-    expect(outcome('read', withHeaders(LOCAL, { 'x-consul-token': '' }))).toBe('allowed');
   });
 
   test('a token comes as a bearer, as in Consul, or with the protocols of a WebSocket', () => {
@@ -102,17 +108,17 @@ describe('who may ask the agent what', () => {
 
   test('a name that leads to this machine by DNS rebinding gets nothing without a token', () => {
     const rebound = withHeaders(LOCAL, { host: 'evil.example:7380' });
-    expect(outcome('read', rebound)).toMatch(/^421 .*--http-name evil.example/);
+    expect(outcome('read', rebound, {})).toMatch(/^421 .*--http-name evil.example/);
     expect(outcome('read', rebound, { hostNames: ['Evil.example'] })).toBe('allowed');
-    expect(outcome('read', withHeaders(LOCAL, { host: '127.0.0.1.evil.example' }))).toMatch(/^421 /);
+    expect(outcome('read', withHeaders(LOCAL, { host: '127.0.0.1.evil.example' }), {})).toMatch(/^421 /);
     for (const host of ['127.0.0.1:7380', '[::1]:7380', 'LOCALHOST', 'agent.localhost:1'])
-      expect(outcome('read', withHeaders(LOCAL, { host })), host).toBe('allowed');
+      expect(outcome('read', withHeaders(LOCAL, { host }), {}), host).toBe('allowed');
   });
 
   test('another page in a browser on this machine gets nothing, the own page does', () => {
     for (const origin of ['http://evil.example', 'http://localhost:3000', 'null'])
-      expect(outcome('read', withHeaders(LOCAL, { origin })), origin).toMatch(/^403 /);
-    expect(outcome('read', withHeaders(LOCAL, { origin: 'http://localhost:7380' }))).toBe('allowed');
+      expect(outcome('read', withHeaders(LOCAL, { origin }), {}), origin).toMatch(/^403 /);
+    expect(outcome('read', withHeaders(LOCAL, { origin: 'http://localhost:7380' }), {})).toBe('allowed');
   });
 
   test('what a proxy on this machine passes on comes from elsewhere', () => {

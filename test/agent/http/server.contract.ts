@@ -241,12 +241,13 @@ export function httpServerContract(name: string, choice: Pick<ListenOptions, 'se
 
     test('what needs a right is refused without it, and the refusal says how to get it', async () => {
       const token = 'a-token-of-some-length';
-      await restart({ access: { tokens: [token] } });
       const ofToken = (value: string): { headers: Record<string, string> } => ({
         headers: { authorization: `Bearer ${value}` },
       });
       expect((await ask(server, '/secret')).status).toBe(200);
       expect((await ask(server, '/secret', { headers: { host: 'evil.example' } })).status).toBe(421);
+      server.replaceTokens([token]);
+      expect((await ask(server, '/secret')).status).toBe(401);
       expect((await ask(server, '/secret', ofToken('wrong'))).status).toBe(401);
       expect(await ask(server, '/change', { method: 'PUT' })).toMatchObject({
         status: 401,
@@ -262,9 +263,10 @@ export function httpServerContract(name: string, choice: Pick<ListenOptions, 'se
     });
 
     test('a viewer is refused when it belongs to a foreign page, and let in with a token among its protocols', async () => {
-      await restart({ access: { tokens: ['secret'] } });
       const foreign = { origin: 'http://evil.example' };
       await expect(TestViewer.connect(server, '/live', foreign)).rejects.toThrow('refused with 403');
+      server.replaceTokens(['secret']);
+      await expect(TestViewer.connect(server, '/live')).rejects.toThrow('refused with 401');
       const protocols = (token: string): string[] => ['hearsay', `token.${Buffer.from(token).toString('base64url')}`];
       await expect(TestViewer.connect(server, '/live', {}, protocols('wrong'))).rejects.toThrow('refused with 401');
       const viewer = await TestViewer.connect(server, '/live', foreign, protocols('secret'));

@@ -235,11 +235,15 @@ describe('nothing is skipped in silence', () => {
     [{ http: '99999' }, '--http: expected'],
     [{ dataDir: join(sample('bom.json'), 'data') }, 'bom.json is no folder'],
     [{ httpCertificate: sample('bom.json'), httpKey: sample('bom.json') }, 'the certificate is unusable'],
-    [{ checks: { name: 'c', ttl: '1s', service_id: 'none' } }, 'there is no service none'],
     [{ services: { name: 'a'.repeat(200) } }, 'name, port and id: expected at most 256 bytes'],
     [{ services: { name: 'a', meta: { text: 'x'.repeat(2000) } } }, 'tags and meta: expected at most'],
   ])('what would stop the start is a problem beforehand (%#)', (flags, problem) => {
     expect(read({ flags }).problems).toEqual([expect.stringContaining(problem)]);
+  });
+
+  test('a check of a service that is not in the settings is named, because only a saved one would do', () => {
+    const { problems, warnings } = read({ flags: { checks: { name: 'c', ttl: '1s', service_id: 'none' } } });
+    expect([problems, warnings]).toEqual([[], [expect.stringContaining('there is no service none')]]);
   });
 });
 
