@@ -3,8 +3,8 @@ import type { Route } from '../http/port.ts';
 
 const ACCESS: Readonly<Record<Route['access'], string>> = {
   open: 'Needs no token.',
-  read: 'Needs no token on the machine of the agent, and one from elsewhere.',
-  local: 'Needs no token on the machine of the agent. From elsewhere it needs one, and --allow-remote-write.',
+  read: 'Needs a token, but none over the unix socket, or on the machine of an agent that has no tokens.',
+  local: 'Needs a token, but none over the unix socket, or on the machine of an agent that has no tokens. From elsewhere only with --allow-remote-write.',
   write: 'Needs a token, but over the unix socket none. From elsewhere only with --allow-remote-write.',
 };
 

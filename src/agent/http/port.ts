@@ -44,9 +44,9 @@ export interface Route {
    * Who may call the route. Clients of the unix socket may call all routes. For TCP clients:
    *
    * - 'open': everybody, without a token. It is meant for health checks.
-   * - 'read': this machine, and other machines with a token.
+   * - 'read': clients with a token, and this machine while the agent has no tokens.
    * - 'write': this machine with a token, and other machines with a token if remote writes are allowed.
-   * - 'local': like 'write', but this machine needs no token, because programs that register themselves have none.
+   * - 'local': like 'write', but this machine needs no token while the agent has none.
    */
   readonly access: 'open' | 'read' | 'local' | 'write';
   /** What it does, in one sentence. */
