@@ -28,7 +28,7 @@ export function settingsTable({ allSettings, flagOf }) {
 async function start() {
   const terminals = new Terminals();
   try {
-    const ready = /\b(alone|joined)\b.*\n/;
+    const ready = /dashboard: .*\n.*\n/;
     const first = await terminals.agent('hearsay agent --name web-1', ['--name', 'web-1'], ready);
     const second = await terminals.agent(
       'hearsay agent --name web-2 --tag role=web',
