@@ -4,7 +4,8 @@ import type { Route } from '../http/port.ts';
 const ACCESS: Readonly<Record<Route['access'], string>> = {
   open: 'Needs no token.',
   read: 'Needs a token, but none over the unix socket, or on the machine of an agent that has no tokens.',
-  local: 'Needs a token, but none over the unix socket, or on the machine of an agent that has no tokens. From elsewhere only with --allow-remote-write.',
+  local:
+    'Needs a token, but none over the unix socket, or on the machine of an agent that has no tokens. From elsewhere only with --allow-remote-write.',
   write: 'Needs a token, but over the unix socket none. From elsewhere only with --allow-remote-write.',
 };
 
