@@ -42,13 +42,13 @@ export const MISTAKES = {
   HEARSAY_NAME_TAKEN: {
     nodes: [
       { options: A, says: 'HEARSAY_NAME_TAKEN' },
-      { options: "{ name: 'a', bind: '127.0.0.1:7947', seeds: ['127.0.0.1:7946'] }", says: 'HEARSAY_NAME_TAKEN' },
+      { options: "{ name: 'a', bind: '127.0.0.1:7947', seeds: ['127.0.0.1:7946'] }", says: 'ERR_NAME_CONFLICT' },
     ],
   },
   HEARSAY_KEYS_DIFFER: {
     nodes: [
       { options: A_WITH_KEY, says: 'HEARSAY_KEYS_DIFFER' },
-      { options: "{ name: 'b', bind: '127.0.0.1:7947', seeds: ['127.0.0.1:7946'] }", says: 'HEARSAY_NO_SEED' },
+      { options: "{ name: 'b', bind: '127.0.0.1:7947', seeds: ['127.0.0.1:7946'] }", says: 'ERR_JOIN_FAILED' },
     ],
   },
   HEARSAY_LABEL_DIFFERS: {
@@ -77,27 +77,9 @@ export const MISTAKES = {
       { options: "{ name: 'b', bind: '127.0.0.1:7946' }", says: 'ERR_BIND_FAILED' },
     ],
   },
-  ERR_JOIN_FAILED: {
-    nodes: [
-      { options: A_WITH_KEY, says: 'HEARSAY_KEYS_DIFFER' },
-      {
-        options: "{ name: 'b', bind: '127.0.0.1:7947', seeds: ['127.0.0.1:7946'], requireJoin: true }",
-        says: 'ERR_JOIN_FAILED',
-      },
-    ],
-  },
-  ERR_NAME_CONFLICT: {
-    nodes: [
-      { options: A, says: 'HEARSAY_NAME_TAKEN' },
-      {
-        options: "{ name: 'a', bind: '127.0.0.1:7947', seeds: ['127.0.0.1:7946'], requireJoin: true }",
-        says: 'ERR_NAME_CONFLICT',
-      },
-    ],
-  },
 };
 
-/** The manual shows the causes of HEARSAY_NO_SEED, which only the message tells apart. */
+/** The manual shows the causes of a failed join, which only the message tells apart. */
 const IN_MANUAL = ['HEARSAY_NO_SEED', 'HEARSAY_KEYS_DIFFER', 'HEARSAY_LABEL_DIFFERS'];
 
 export const documentOf = (code) => (IN_MANUAL.includes(code) ? 'docs/warnings.md' : 'test/cluster/transcripts.md');

@@ -1,4 +1,4 @@
-import { type MemberTable, PROFILE } from '../../core/kernels/contract.ts';
+import type { MemberTable } from '../../core/kernels/contract.ts';
 import { nextCopy } from '../../core/kernels/js/row-copier.ts';
 import { ROW_COPY } from '../../core/kernels/layout.ts';
 import type { MemberLog } from '../../core/protocol/base/config.ts';
@@ -24,12 +24,6 @@ export interface Changes {
 }
 
 export type RuntimeEvent = GossipEvent | Changes;
-
-/**
- * Says which members the engine's thread needs as objects, and not only as bytes. 'remote' means the members whose
- * address is not a loopback address.
- */
-export type Wanted = 'none' | 'remote' | 'all';
 
 /** Records the engine's events about members as bytes, so that the engine's thread allocates no objects for them. */
 export class ChangeLog implements MemberLog {
@@ -92,9 +86,9 @@ export class ChangeLog implements MemberLog {
 
   /**
    * Adds up to `count` logged records to the current run, which is the next batch for the program's thread. Returns the
-   * number added. If a record's member matches `wanted`, it stops after that record and stores the member in `found`.
+   * number added. With `isWanted`, it adds one record and stores its member in `found`.
    */
-  next(count: number, wanted: Wanted): number {
+  next(count: number, isWanted: boolean): number {
     const words = this.#words;
     const most = Math.min(count, RUN_CHANGES - this.#count);
     let at = this.#at;
@@ -102,7 +96,7 @@ export class ChangeLog implements MemberLog {
     let found: MemberRow | undefined;
     for (; done < most && found === undefined; done++) {
       const end = nextCopy(words, at);
-      if (wanted === 'all' || (wanted === 'remote' && !isLoopback(words, at))) {
+      if (isWanted) {
         const copy = words.slice(at, end);
         found = new MemberRow(copy, bytesOfCopies(copy), 0);
       }
@@ -129,13 +123,6 @@ export class ChangeLog implements MemberLog {
     this.#count = 0;
     return run;
   }
-}
-
-/** True when the member of a record has an IPv4 address of the loopback network. */
-function isLoopback(words: Int32Array, at: number): boolean {
-  const profile = at + ROW_COPY.words + (((words[at + ROW_COPY.nameBytes] as number) + 3) >> 2);
-  // These 16 bits hold the length of the IP and its first byte, little-endian.
-  return ((words[profile + PROFILE.ipLength / 4] as number) & 0xffff) === (4 | (127 << 8));
 }
 
 /** Decodes a batch of packed member changes into plain event objects, which can be cloned. */

@@ -6,7 +6,7 @@ import type { HearsayError } from '../../core/util/errors.ts';
 import { STATUS } from '../../core/wire/constants.ts';
 import { Keyring } from '../../core/wire/keyring.ts';
 import type { RuntimeSink } from '../bridge/bridge.ts';
-import type { ChangeLog, RuntimeEvent, Wanted } from '../bridge/change-log.ts';
+import type { ChangeLog, RuntimeEvent } from '../bridge/change-log.ts';
 import { fenceEvent, gapEvent, LANE } from '../bridge/event-rules.ts';
 import { type ClusterStats, statsOfEngine } from '../bridge/stats.ts';
 import { Absences } from './absences.ts';
@@ -139,7 +139,7 @@ export class RuntimeCore {
   #onLogged(changes: ChangeLog, count: number): void {
     const type = changes.nextType;
     for (let left = count; left > 0; ) {
-      left -= changes.next(left, this.#wanted(type));
+      left -= changes.next(left, this.#isWanted(type));
       if (changes.found) {
         const event = { type, member: changes.found };
         this.#parts.pool?.takes(event);
@@ -150,11 +150,11 @@ export class RuntimeCore {
     }
   }
 
-  #wanted(type: RowEventName): Wanted {
+  /** Whether this thread needs the members of such events as objects, and not only as bytes. */
+  #isWanted(type: RowEventName): boolean {
     const { pool, rejoiner, warnings } = this.#parts;
-    if (type !== 'join') return type === 'dead' || type === 'leave' ? 'all' : 'none';
-    if (pool !== undefined || this.#absences.isWatched || rejoiner.hasFailed || warnings.needsJoin(true)) return 'all';
-    return warnings.needsJoin(false) ? 'remote' : 'none';
+    if (type !== 'join') return type === 'dead' || type === 'leave';
+    return pool !== undefined || this.#absences.isWatched || rejoiner.hasFailed || warnings.needsJoin;
   }
 
   #endRun(): void {

@@ -125,7 +125,7 @@ export class OperatorWarnings {
   }
 
   /** Whether shouldReport() needs to see the 'join' event of a member. False when that event would change nothing. */
-  needsJoin(_isLoopback: boolean): boolean {
+  get needsJoin(): boolean {
     return !this.#hasMet;
   }
 
