@@ -109,7 +109,12 @@ export class NamespaceTestbed implements Testbed {
   async startAgent(name: string, flags: readonly string[]): Promise<AgentProcess> {
     const folder = this.folderOf(name);
     const args = ['node_modules/.bin/hearsay', 'agent', '--name', name, ...flags];
-    const child = this.#spawnNode(name, await this.host(name), ['env', `RUNTIME_DIRECTORY=${folder}`], args);
+    const child = this.#spawnNode(
+      name,
+      await this.host(name),
+      ['env', `RUNTIME_DIRECTORY=${folder}`, `XDG_STATE_HOME=${folder}`],
+      args,
+    );
     return new AgentProcess(child, socketPath(name, folder));
   }
 
@@ -180,8 +185,8 @@ export class NamespaceTestbed implements Testbed {
     wrapper: readonly string[],
     args: readonly string[],
   ): ChildProcessWithoutNullStreams {
-    const clock = ['env', `CLOCK_ERROR_FILE=${this.#writeClock(name, 0)}`];
-    const child = this.spawn(host, [...wrapper, ...clock, process.execPath, '--import=./clock.mjs', ...args]);
+    const env = ['env', 'HEARSAY_KEYS=none', `CLOCK_ERROR_FILE=${this.#writeClock(name, 0)}`];
+    const child = this.spawn(host, [...wrapper, ...env, process.execPath, '--import=./clock.mjs', ...args]);
     this.#processes.set(name, child);
     return child;
   }
