@@ -60,8 +60,8 @@ async function live(agents: Agent[], setup: AgentSetup, isDev: boolean, ending: 
 }
 
 /**
- * The setup of a `--dev` member. It keeps nothing, is reachable only from this machine, and joins no agent outside its own development
- * cluster.
+ * The setup of a `--dev` member. It keeps nothing, is reachable only from this machine, and joins no agent outside its
+ * own development cluster.
  */
 function devSetup({ version, settings, readAgain }: AgentSetup, name: string, seed?: string): AgentSetup {
   const adapt = (read: AgentSetup['settings']): AgentSetup['settings'] => ({
