@@ -290,7 +290,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
     const [bytes, hasTopic] = [framedArgument('data', data, topic), topic !== undefined];
     const member = reliable === undefined ? this.#linkedMember(target, hasTopic) : undefined;
     if (member === undefined) await this.#parts.send(target, bytes, isReliable, hasTopic);
-    else await this.#parts.send(member, bytes, true, hasTopic).catch(ignoreLoss);
+    else await this.#parts.sendRouter.send(member, bytes, hasTopic, true).catch(ignoreLoss);
     if (typeof topic === 'string') this.#parts.pubSub.counters.sent(topic);
   }
 
@@ -660,6 +660,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
       workers: parts.workers,
       calls: parts.calls,
       sendQueue: parts.sendQueue,
+      sendRouter: parts.sendRouter,
       instances: () => parts.registry?.own ?? [],
       maps: () => parts.maps,
       isStopped: () => this.isStopped,

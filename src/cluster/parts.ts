@@ -2,6 +2,7 @@ import { SERVICE } from '../core/calls/request.ts';
 import type { GossipEvent } from '../core/protocol/base/types.ts';
 import type { Clock, Timers } from '../core/util/clock.ts';
 import { STATUS } from '../core/wire/constants.ts';
+import { callLayer } from '../features/layers/call.ts';
 import type { Registry, RegistryOptions } from '../features/registry/registry.ts';
 import { NOTICE } from '../features/topics/wire.ts';
 import { ClusterShards, type ShardsCluster } from './api/calls/cluster-shards.ts';
@@ -13,6 +14,7 @@ import { Requests } from './api/calls/requests.ts';
 import type { MapPort } from './api/maps/map-port.ts';
 import { ClusterMaps, checkMaps } from './api/maps/maps.ts';
 import { SendQueue } from './api/messages/send-queue.ts';
+import { SendRouter } from './api/messages/send-router.ts';
 import { ClusterAdmin } from './api/operations/admin.ts';
 import { ClusterKeys } from './api/operations/keys.ts';
 import { WarningLog } from './api/operations/warning-log.ts';
@@ -90,6 +92,7 @@ export class ClusterParts {
   readonly requests: Requests;
   readonly leavers: Leavers;
   readonly sendQueue: SendQueue;
+  readonly sendRouter: SendRouter;
   readonly admin: ClusterAdmin;
   readonly keys: ClusterKeys;
   readonly dispatch: Dispatch;
@@ -139,6 +142,17 @@ export class ClusterParts {
     const call: Bridge['call'] = (name, ...args) => this.call(name, ...args);
     const mayBatch = settings.tuning.extensions !== false;
     this.sendQueue = new SendQueue({ call, barrier: (run) => this.requireBridge().barrier(run) }, clock, mayBatch);
+    this.sendRouter = new SendRouter({
+      links: this.calls,
+      queue: this.sendQueue,
+      clock,
+      isSelf: (name) => name === this.requireBridge().hello.name,
+      greet: (name) => {
+        // A member takes our datagrams only once it has asked for our clock. An exit cannot wait for that if the engine
+        // runs on this thread, so the member is made to ask in advance.
+        if (this.bridge?.isInline) callLayer(this.layers, 'messages', 'greet', name).catch(() => undefined);
+      },
+    });
     const operator = {
       stats: () => cluster.stats(),
       mapNames: () => cluster.mapNames(),
@@ -151,6 +165,7 @@ export class ClusterParts {
       warn: this.warn,
       member: (member) => {
         this.maps?.onMemberChange(member);
+        this.sendRouter.onMemberChange(member.name);
         this.calls.onMemberChange(member);
         if (member.status > STATUS.suspect) this.leavers.onGone(member.name);
         // The first publish() may come while this member is away.
@@ -241,8 +256,8 @@ export class ClusterParts {
   }
 
   send(target: string, bytes: Uint8Array, isReliable: boolean, hasTopic: boolean): Promise<unknown> {
-    const toEngine = (message: Uint8Array) => this.sendQueue.send(target, message, isReliable, hasTopic);
-    return isReliable ? this.calls.send(target, bytes, hasTopic, toEngine) : toEngine(bytes);
+    if (isReliable) return this.sendRouter.send(target, bytes, hasTopic, false);
+    return this.sendQueue.send(target, bytes, false, hasTopic);
   }
 
   /** Makes the exit of the process send what stop() would send. */
@@ -255,9 +270,9 @@ export class ClusterParts {
 
   /** Passes the waiting messages and writes of maps to the engine. */
   #sendLast(): void {
-    this.sendQueue.flush();
     this.#mapPort?.sendLast();
-    this.calls.writeNow();
+    this.sendRouter.sendLast();
+    this.sendQueue.flush();
   }
 
   stop(): Promise<void> {

@@ -27,8 +27,14 @@ export interface RuntimeCommands {
    * unconfirmed. For a batch of messages, the answer is either one Delivery for all of them or one for each.
    */
   broadcast: { args: [data: Uint8Array, options: BroadcastMode]; answer: Delivery | Delivery[] };
-  /** Sends a message to one member. With `hasTopic`, `data` is already encoded for the `topics` layer. */
-  send: { args: [to: string, data: Uint8Array, reliable: boolean, hasTopic?: boolean]; answer: undefined };
+  /**
+   * Sends a message to one member. With `hasTopic`, `data` is already encoded for the `topics` layer. `isDiverted` marks
+   * a default message that its link has not taken: a datagram accompanies its stream, and the node's end waits for it.
+   */
+  send: {
+    args: [to: string, data: Uint8Array, reliable: boolean, hasTopic?: boolean, isDiverted?: boolean];
+    answer: undefined;
+  };
   /** Calls a command of a layer. */
   layer: { args: [layer: string, command: string, args?: unknown]; answer: unknown };
   /** Answers when the engine has finished all broadcasts of this member. */
@@ -119,6 +125,8 @@ export interface Bridge {
   driveMaps(commands: readonly MapCommand[]): void;
   /** Runs `sendLast` while the process exits. An engine on another thread sets the returned flag when it is done. */
   exiting?(): Int32Array | undefined;
+  /** True when the engine runs on the program's thread, so that an exit cannot wait for it. */
+  readonly isInline?: boolean;
   /** Calls `run` when the command `barrier` would answer. */
   barrier(run: () => void): void;
   /** Calls `run` in the next iteration of the event loop. If this method is absent, the clock's soon() is used. */

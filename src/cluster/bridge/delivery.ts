@@ -24,7 +24,7 @@ export type BroadcastMode = Omit<BroadcastRequest, 'data'> & { readonly hasTopic
  * Maximum size of a datagram that send() sends with a topic, bytes. The rest of the datagram is reserved for names, the
  * label and encryption.
  */
-const TOPIC_PACKET_BYTES_MAX = 60 * 1024;
+export const TOPIC_PACKET_BYTES_MAX = 60 * 1024;
 const TOPIC_STREAM_BYTES_MAX = MESSAGE_BYTES_MAX;
 
 const BROADCAST_FORMS = { ack: BOOLEAN, order: choice(['none', 'sender']), topic: AS_IS };

@@ -17,7 +17,7 @@ import { DELIVERY } from '../../features/layers/leaves/message.ts';
 import { deliveryError } from '../../features/layers/leaves/unicast.ts';
 import { maps } from '../../features/layers/maps.ts';
 import { isFullyEncrypted } from '../../features/layers/messages/key-steps.ts';
-import type { TopicUnicast } from '../../features/layers/messages/messages.ts';
+import { messages, type Unicast } from '../../features/layers/messages/messages.ts';
 import { topics } from '../../features/layers/topics/index.ts';
 import { stopped } from '../bridge/abort.ts';
 import { layerCallerOf, type RuntimeCommandName, type RuntimeCommands } from '../bridge/bridge.ts';
@@ -41,7 +41,7 @@ export const CONFLICT_CHECKS_MAX = 3;
 const SEEN_PAUSE_MS = 10;
 const SEEN_PAUSE_MAX_MS = 1280;
 
-/** How long a node that ends waits for the last writes of its maps to arrive, ms. */
+/** How long a node that ends waits for its last messages and the last writes of its maps to arrive, ms. */
 const LAST_PUSHES_MS = 1000;
 
 /** What the commands need from their RuntimeCore. */
@@ -77,6 +77,8 @@ export class CommandRunner {
   readonly #waiters = new Map<number, (outcome: Outcome) => void>();
   /** The broadcast trees on which this member has sent: true for the one with topics. */
   readonly #trees = new Set<boolean>();
+  /** Each resolves when the receiver of a diverted message can accept its datagram. */
+  readonly #diverted = new Set<Promise<unknown>>();
   #isClosed = false;
   #conflictChecks = 0;
   /** The time of the wall clock when the engine's clock was 0. */
@@ -209,13 +211,17 @@ export class CommandRunner {
       this.#driver.turn((now) => engine.broadcast(now, data));
       return unconfirmed;
     },
-    send: async (to, data, reliable, hasTopic) => {
-      if (hasTopic) return this.#sendWithTopic(to, data, reliable);
-      const target = this.#driver.engine.member(to) ? to : targetAddress(to);
-      if (target === undefined) return this.#sendToLeaf(to, data);
-      const outcome = await this.#run((engine, now) => engine.send(now, target, data, reliable));
-      if (!outcome.ok) throw new HearsayError('ERR_STREAM_FAILED', `send to ${to}: ${outcome.detail}`);
-      return undefined;
+    send: (to, data, isReliable, hasTopic = false, isDiverted = false) => {
+      const hasEnvelope = isDiverted && (this.#driver.engine.sharedLayers(to) & (1 << messages.id)) !== 0;
+      const sent = this.#send({ to, data, isReliable, hasTopic, hasCopy: hasEnvelope && isReliable });
+      if (hasEnvelope) {
+        const contacted = callLayer(this.#layers, 'messages', 'contacted', to);
+        const accepted: Promise<unknown> = Promise.allSettled([contacted, isReliable || sent]).then(() =>
+          this.#diverted.delete(accepted),
+        );
+        this.#diverted.add(accepted);
+      }
+      return sent;
     },
     layer: (layer, command, args) =>
       this.#onLayer(layer, (engine, now) => engine.commandLayer(now, layer, command, args)),
@@ -301,7 +307,13 @@ export class CommandRunner {
 
   /** Returns undefined when there is nothing to wait for. */
   #sendLast(): Promise<unknown> | undefined {
-    const { clock, engine } = this.#driver;
+    const pushed = this.#pushLast();
+    if (!pushed && this.#diverted.size === 0) return undefined;
+    return within(this.#driver.clock, LAST_PUSHES_MS, Promise.all([pushed, ...this.#diverted]));
+  }
+
+  #pushLast(): Promise<void> | undefined {
+    const { engine } = this.#driver;
     for (const hasTopic of this.#trees)
       this.#driver.turn((now) => callTree(engine, now, hasTopic, (tree) => tree.flush(now)));
     if (!engine.self.replicates) return undefined;
@@ -313,7 +325,7 @@ export class CommandRunner {
       };
       this.#driver.turn((now) => engine.callBuiltIn(now, maps, (layer) => layer.whenSent(done)));
     });
-    return isPushed ? undefined : within(clock, LAST_PUSHES_MS, pushed);
+    return isPushed ? undefined : pushed;
   }
 
   async #onLayer<T>(layer: string, start: (engine: GossipEngine, nowMs: number) => number): Promise<T> {
@@ -335,7 +347,19 @@ export class CommandRunner {
     );
   }
 
-  async #sendWithTopic(to: string, frame: Uint8Array, isReliable: boolean): Promise<undefined> {
+  async #send(unicast: Unicast): Promise<undefined> {
+    const { to, data, isReliable, hasTopic, hasCopy } = unicast;
+    if (hasTopic) return this.#sendWithTopic(unicast);
+    if (hasCopy) return this.#sendOnLayer(unicast);
+    const target = this.#driver.engine.member(to) ? to : targetAddress(to);
+    if (target === undefined) return this.#sendToLeaf(to, data);
+    const outcome = await this.#run((engine, now) => engine.send(now, target, data, isReliable));
+    if (!outcome.ok) throw new HearsayError('ERR_STREAM_FAILED', `send to ${to}: ${outcome.detail}`);
+    return undefined;
+  }
+
+  async #sendWithTopic(unicast: Unicast): Promise<undefined> {
+    const { to, data: frame, isReliable } = unicast;
     const { engine } = this.#driver;
     if (!engine.config.extensions) throw noTopics('this node has `extensions` off');
     if ((engine.member(to)?.status ?? STATUS.dead) > STATUS.suspect)
@@ -345,9 +369,12 @@ export class CommandRunner {
       engine.callBuiltIn(now, topics, (layer, answer) => answer(layer.isRunBy(to)));
     if (to !== engine.self.name && !(await this.#onLayer(topics.name, hasTopics)))
       throw noTopics(`${JSON.stringify(to)} runs memberlist, Serf or a version of hearsay without topics`);
-    const unicast: TopicUnicast = { to, frame, isReliable };
-    const problem = await callLayer(this.#layers, 'messages', 'sendTopic', unicast);
-    if (problem !== undefined) throw new HearsayError('ERR_STREAM_FAILED', `send to ${to}: ${problem}`);
+    return this.#sendOnLayer(unicast);
+  }
+
+  async #sendOnLayer(unicast: Unicast): Promise<undefined> {
+    const problem = await callLayer(this.#layers, 'messages', 'send', unicast);
+    if (problem !== undefined) throw new HearsayError('ERR_STREAM_FAILED', `send to ${unicast.to}: ${problem}`);
   }
 
   async #sendToLeaf(to: string, data: Uint8Array): Promise<undefined> {

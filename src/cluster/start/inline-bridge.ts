@@ -11,6 +11,7 @@ import { NodeRuntime } from '../runtime/runtime.ts';
 class InlineBridge implements Bridge {
   readonly hello: RuntimeHello;
   readonly arenas = undefined;
+  readonly isInline = true;
   readonly #runtime: NodeRuntime;
 
   constructor(runtime: NodeRuntime, hello: RuntimeHello) {

@@ -22,8 +22,8 @@ export const INBOUND_BYTES_MAX = 256 * 1024 * 1024;
 const REDIAL = { firstMs: 50, maxMs: 800 };
 /**
  * The time after which a link counts as stalled, ms. Queued messages and requests are handed back to the caller when
- * their link has not opened in this time, because they can also travel without a link. Queued messages are also handed
- * back when an open link has written nothing for this long.
+ * their link has not opened in this time, because they can also travel without a link. On an open link they wait for
+ * the other side's program, unless this member is leaving.
  *
  * A link on which nothing has arrived for this long is verified before it is used again (see Outbound.verify()).
  */
@@ -84,6 +84,8 @@ export class Calls {
   >();
   readonly #rawListeners = new Map<number, LinkListener>();
   readonly #local = new Set<Request>();
+  /** Requests that no link has taken, and why. They fail in the next turn. */
+  readonly #refused = new Map<Request, string>();
   readonly #dirty = new Set<Channel>();
   /** The bytes that each accepted link held when they were last counted. */
   readonly #held = new Map<Inbound, number>();
@@ -101,6 +103,8 @@ export class Calls {
   /** Once set, new requests fail with this reason. */
   #ending: string | undefined;
   #onQuiet: (() => void) | undefined;
+  /** True after flushed(): messages have no time to wait for a blocked program. */
+  #isFlushing = false;
 
   constructor(host: CallsPort) {
     this.#host = host;
@@ -150,8 +154,21 @@ export class Calls {
     // must get through even when ordinary calls have filled the queue. Pushes of maps have their own window.
     const isFull = !this.#queued.allows(to, 0) && service < SERVICE.shardControl;
     const why = this.#ending ?? (isFull ? 'too many requests wait' : this.#route(to, request));
-    if (why !== undefined) this.#host.clock.soon(() => request.fail(why));
+    if (why !== undefined && this.#refused.set(request, why).size === 1)
+      this.#host.clock.soon(() => this.#failRefused());
     return request;
+  }
+
+  /**
+   * True when calls that were handed back can return to their link. If there is no link, this dials one, so that a
+   * later check can succeed.
+   */
+  isReady(member: string, service: Service): boolean {
+    if (this.#ending !== undefined || member === this.#host.name) return false;
+    const link = this.#linkTo(member, service);
+    if (typeof link === 'string') return false;
+    this.#wake(link);
+    return link.isReady && this.#queued.bytes < REQUEST_QUEUE_BYTES / 2;
   }
 
   receive(events: readonly LinkEvent[]): void {
@@ -219,9 +236,15 @@ export class Calls {
     return this.#host.clock.now() - (link.isOpen ? link.verifiedMs : link.heardMs);
   }
 
-  /** Resolves when no message or request waits in a queue, or after `limitMs`. */
+  /** True when no message or request waits in a queue. */
+  get isFlushed(): boolean {
+    return this.#refused.size === 0 && !this.#current.some((link) => link.isWaiting);
+  }
+
+  /** For a member that leaves. Resolves when `isFlushed`, or after `limitMs`. */
   flushed(limitMs: number): Promise<void> {
-    return this.#until(() => !this.#current.some((link) => link.isWaiting), limitMs);
+    this.#isFlushing = true;
+    return this.#until(() => this.isFlushed, limitMs);
   }
 
   /** Stops sending and accepting requests. Resolves when the open requests have their replies, or after `limitMs`. */
@@ -234,9 +257,11 @@ export class Calls {
     return this.#until(() => this.#channels.size === 0, limitMs);
   }
 
-  /** Writes as much queued data as the open links' flow-control windows allow, without waiting for the turn's end. */
-  writeNow(): void {
+  /** Writes as much queued data as the open links allow, and hands back the other messages before it returns. */
+  sendLast(): void {
     this.#flush();
+    for (const link of this.#forMessages.values()) link.expel(SERVICE.messages, 'this member is ending');
+    this.#failRefused();
   }
 
   /** Writes as much queued data as the links' flow-control windows allow, and then fails all unfinished requests. */
@@ -255,15 +280,9 @@ export class Calls {
       this.#runLocally(request);
       return undefined;
     }
+    const link = this.#linkTo(to, request.service);
+    if (typeof link === 'string') return link;
     const nowMs = this.#host.clock.now();
-    const isForRequests = request.service !== SERVICE.messages && request.service !== SERVICE.probes;
-    let link = this.#currentOf(isForRequests).get(to);
-    if (!link || link.isRetired) {
-      const failed = this.#unreachable.get(to);
-      if (failed && nowMs < failed.untilMs) return failed.why;
-      if (this.#outboundCount >= LINKS_MAX && !this.#evict()) return `${LINKS_MAX} links are in use`;
-      link = this.#dial(to, isForRequests);
-    }
     if (!link.isOpen && request.service <= SERVICE.requests && nowMs - link.progressMs >= LINK_TIMEOUT_MS)
       return 'the link does not open';
     if (nowMs - link.usedMs >= SWEEP_MS && link.isIdle) link.progressMs = nowMs;
@@ -271,6 +290,24 @@ export class Calls {
     link.usedMs = nowMs;
     link.add(request);
     return undefined;
+  }
+
+  /** Returns the link for a service, dialling it if necessary, or the reason why there is none. */
+  #linkTo(member: string, service: Service): Outbound | string {
+    const isForRequests = service !== SERVICE.messages && service !== SERVICE.probes;
+    const link = this.#currentOf(isForRequests).get(member);
+    if (link && !link.isRetired) return link;
+    const failed = this.#unreachable.get(member);
+    if (failed && this.#host.clock.now() < failed.untilMs) return failed.why;
+    if (this.#outboundCount >= LINKS_MAX && !this.#evict()) return `${LINKS_MAX} links are in use`;
+    return this.#dial(member, isForRequests);
+  }
+
+  #failRefused(): void {
+    const refused = [...this.#refused];
+    this.#refused.clear();
+    for (const [request, why] of refused) request.fail(why);
+    this.#onQuiet?.();
   }
 
   #runLocally(request: Request): void {
@@ -443,7 +480,7 @@ export class Calls {
         this.#close(link, 'the link does not open');
       else if (link.isInDoubt && nowMs - link.verifiedMs >= LINK_TIMEOUT_MS)
         this.#replace(link, 'the link does not answer');
-      else if (nowMs - link.progressMs >= LINK_TIMEOUT_MS) {
+      else if ((!link.isOpen || this.#isFlushing) && nowMs - link.progressMs >= LINK_TIMEOUT_MS) {
         link.expel(SERVICE.messages, 'the link is stalled');
         if (!link.isOpen) link.expel(SERVICE.requests, 'the link does not open');
       }

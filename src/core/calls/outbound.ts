@@ -2,7 +2,7 @@ import { assert } from '../util/assert.ts';
 import { Fifo } from '../util/fifo.ts';
 import { Channel } from './channel.ts';
 import { FRAME, FRAME_HEAD_BYTES, type Frame, NO_BYTES } from './frames.ts';
-import type { LinkCommand } from './link-port.ts';
+import { type LinkCommand, WINDOW_BYTES } from './link-port.ts';
 import { REQUESTS_OPEN_MAX, type Request, SERVICE, type Service } from './request.ts';
 
 /** The highest request id. A link is replaced before its ids run out. */
@@ -69,6 +69,12 @@ export class Outbound extends Channel {
   /** True when a request is in the queue. */
   get isWaiting(): boolean {
     return this.#queues.some(({ waiting, cancelled }) => waiting.size > cancelled);
+  }
+
+  /** True when the link works, and a message would be written at once. */
+  get isReady(): boolean {
+    const hasRoom = this.isForRequests || (!this.isWaiting && this.windowBytes >= WINDOW_BYTES / 2);
+    return this.isOpen && !this.isInDoubt && hasRoom;
   }
 
   add(request: Request): void {

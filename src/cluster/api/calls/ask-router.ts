@@ -1,8 +1,14 @@
 import { SERVICE } from '../../../core/calls/request.ts';
 import type { Clock } from '../../../core/util/clock.ts';
+import { Fifo } from '../../../core/util/fifo.ts';
 import { ASKS_MAX, type AskRequest, type AskResult, OUTCOME } from '../../../features/layers/messages/requests.ts';
 import { stopped } from '../../bridge/abort.ts';
 import { type MemberCalls, prefixed } from './member-calls.ts';
+
+interface Waiter {
+  /** Undefined once the wait has ended. */
+  enter: (() => void) | undefined;
+}
 
 /**
  * Routes the program's ask() calls to named members. A request to a single member travels on the link to that member,
@@ -10,14 +16,14 @@ import { type MemberCalls, prefixed } from './member-calls.ts';
  * `outcome u8 | data`.
  *
  * A request to several members is queued for the layer `messages` instead. So is a request that could not be sent on
- * the link.
+ * the link. That one returns to the link if the link is ready when its turn comes.
  */
 export class AskRouter {
   readonly #links: MemberCalls;
   readonly #clock: Clock;
   readonly #askLayer: (request: AskRequest) => Promise<AskResult>;
-  /** The wake-up callbacks of requests that wait until fewer than ASKS_MAX are open, the oldest first. */
-  readonly #waiting = new Set<() => void>();
+  /** The requests that wait until fewer than ASKS_MAX are open, the oldest first. */
+  readonly #waiting = new Fifo<Waiter>();
   #open = 0;
 
   constructor(links: MemberCalls, clock: Clock, askLayer: (request: AskRequest) => Promise<AskResult>) {
@@ -32,31 +38,46 @@ export class AskRouter {
     const endMs = this.#clock.now() + timeoutMs;
     const body = prefixed(requestKind, request.data);
     const data = body.subarray(1);
-    if (to.length !== 1 || !this.#links.mayReach(name))
-      return this.#queue({ to, requestKind, data }, timeoutMs, () => timeoutMs);
-    const reply = await this.#links.request(name, SERVICE.requests, body, timeoutMs);
-    if (reply instanceof Uint8Array)
-      return { answers: [{ name, outcome: reply[0] ?? OUTCOME.error, data: reply.slice(1) }], silent: [] };
-    if (this.#links.isStopped) throw stopped();
+    const silent = (): AskResult => ({ answers: [], silent: [...new Set(to)] });
+    if (to.length !== 1 || !this.#links.mayReach(name)) {
+      if (this.#open < ASKS_MAX) this.#open++;
+      else if (!(await this.#enter(timeoutMs))) return silent();
+      return this.#askInPlace({ to, requestKind, data, timeoutMs });
+    }
     const leftMs = (): number => Math.round(endMs - this.#clock.now());
-    if (reply.isSent || !this.#links.mayReach(name) || leftMs() < 1) return { answers: [], silent: to };
-    return this.#queue({ to, requestKind, data }, leftMs(), () => Math.max(1, leftMs()));
+    let hasReturned = false;
+    for (let waitMs = timeoutMs; ; waitMs = Math.max(1, leftMs())) {
+      const reply = await this.#links.request(name, SERVICE.requests, body, waitMs);
+      if (reply instanceof Uint8Array)
+        return { answers: [{ name, outcome: reply[0] ?? OUTCOME.error, data: reply.slice(1) }], silent: [] };
+      if (this.#links.isStopped) throw stopped();
+      if (reply.isSent || !this.#links.mayReach(name) || leftMs() < 1) return silent();
+      const mustWait = this.#open >= ASKS_MAX;
+      if (!mustWait) this.#open++;
+      else if (!(await this.#enter(leftMs()))) return silent();
+      // A link that has refused a request is ready too, so each request returns only once.
+      if (!mustWait || hasReturned || !this.#links.isReady(name, SERVICE.requests))
+        return this.#askInPlace({ to, requestKind, data, timeoutMs: Math.max(1, leftMs()) });
+      hasReturned = true;
+      this.#leave();
+    }
   }
 
-  /**
-   * Sends a request through the layer `messages`. If ASKS_MAX requests are already open, it first waits up to `waitMs`
-   * for one to finish. It then waits up to `timeoutMs()` for the replies.
-   */
-  async #queue(request: Omit<AskRequest, 'timeoutMs'>, waitMs: number, timeoutMs: () => number): Promise<AskResult> {
-    if (this.#open < ASKS_MAX) this.#open++;
-    else if (!(await this.#enter(waitMs))) return { answers: [], silent: [...new Set(request.to)] };
+  /** Sends a request through the layer `messages`, and then gives up its place among the ASKS_MAX open ones. */
+  async #askInPlace(request: AskRequest): Promise<AskResult> {
     try {
-      return await this.#askLayer({ ...request, timeoutMs: timeoutMs() });
+      return await this.#askLayer(request);
     } finally {
-      const [next] = this.#waiting;
-      if (next) next();
-      else this.#open--;
+      this.#leave();
     }
+  }
+
+  /** Passes a place on to the oldest request that still waits. */
+  #leave(): void {
+    let next = this.#waiting.shift();
+    while (next && !next.enter) next = this.#waiting.shift();
+    if (next?.enter) next.enter();
+    else this.#open--;
   }
 
   /**
@@ -66,13 +87,14 @@ export class AskRouter {
   #enter(waitMs: number): Promise<boolean> {
     return new Promise((resolve) => {
       const end = (hasPlace: boolean): void => {
-        this.#waiting.delete(enter);
+        waiter.enter = undefined;
+        while (this.#waiting.first && !this.#waiting.first.enter) this.#waiting.shift();
         cancel();
         resolve(hasPlace);
       };
-      const enter = (): void => end(true);
+      const waiter: Waiter = { enter: () => end(true) };
       const cancel = this.#clock.after(waitMs, () => end(false));
-      this.#waiting.add(enter);
+      this.#waiting.push(waiter);
     });
   }
 }

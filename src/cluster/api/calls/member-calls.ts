@@ -1,15 +1,13 @@
 import { nextTick } from 'node:process';
 import { Calls, type LinkStats } from '../../../core/calls/calls.ts';
 import type { LeaseRequest } from '../../../core/calls/lease-port.ts';
-import { type LinkEvent, RECORD_DATA_BYTES } from '../../../core/calls/link-port.ts';
+import type { LinkEvent } from '../../../core/calls/link-port.ts';
 import type { LinkListener } from '../../../core/calls/raw-links.ts';
-import { type Handler, type Outcome, SERVICE, type Service } from '../../../core/calls/request.ts';
+import type { Handler, Outcome, Service } from '../../../core/calls/request.ts';
 import type { GossipEvent, MemberInfo } from '../../../core/protocol/base/types.ts';
 import type { Address } from '../../../core/util/address.ts';
 import type { Clock } from '../../../core/util/clock.ts';
-import { HearsayError } from '../../../core/util/errors.ts';
 import { STATUS } from '../../../core/wire/constants.ts';
-import { stopped } from '../../bridge/abort.ts';
 import type { Bridge } from '../../bridge/bridge.ts';
 import type { Member } from '../../members/member.ts';
 
@@ -86,23 +84,9 @@ export class MemberCalls {
     return member?.extended === true && (member.status === 'alive' || member.status === 'suspect');
   }
 
-  /**
-   * Sends a reliable message over the link to a member. If the message is too long or the link does not accept it,
-   * `otherwise` is called to send the message on a stream of its own.
-   */
-  async send(
-    to: string,
-    data: Uint8Array,
-    hasTopic: boolean,
-    otherwise: (data: Uint8Array) => Promise<unknown>,
-  ): Promise<unknown> {
-    if (data.length > RECORD_DATA_BYTES || !this.mayReach(to) || to === this.#port.bridge().hello.name)
-      return otherwise(data);
-    const body = prefixed(hasTopic ? 1 : 0, data);
-    const outcome = await this.request(to, SERVICE.messages, body);
-    if (outcome instanceof Uint8Array) return undefined;
-    if (!outcome.isSent) return otherwise(body.subarray(1));
-    throw this.#isStopped ? stopped() : new HearsayError('ERR_STREAM_FAILED', `send to ${to}: ${outcome.why}`);
+  /** See Calls.isReady(). */
+  isReady(name: string, service: Service): boolean {
+    return this.mayReach(name) && this.calls.isReady(name, service);
   }
 
   request(to: string, service: Service, body: Uint8Array, timeoutMs?: number): Promise<Outcome> {
@@ -122,8 +106,12 @@ export class MemberCalls {
     return this.#calls?.flushed(limitMs);
   }
 
-  writeNow(): void {
-    this.#calls?.writeNow();
+  get isFlushed(): boolean {
+    return this.#calls?.isFlushed !== false;
+  }
+
+  sendLast(): void {
+    this.#calls?.sendLast();
   }
 
   /** Closes the links gracefully, so that callers know which of their requests ran. */

@@ -35,6 +35,19 @@ interface Call {
   readonly messages: number;
   readonly resolve: (value: unknown) => void;
   readonly reject: (error: unknown) => void;
+  readonly recall: Recall | undefined;
+}
+
+/** Takes back a message that still waits for its stream. `failure` is given when streams to its receiver fail. */
+export type Recall = (failure?: unknown) => Promise<unknown>;
+
+/** A message of send() that its link has not taken. */
+export interface Diverted {
+  readonly to: string;
+  readonly data: Uint8Array;
+  readonly hasTopic: boolean;
+  /** True for a send() without `reliable` that fits into a datagram. It may take one when TCP fails, or at the end. */
+  readonly mayUsePacket: boolean;
 }
 
 /**
@@ -53,6 +66,10 @@ interface CallQueue {
 
 const BROADCASTS = 'broadcast';
 const UNLIMITED = Number.POSITIVE_INFINITY;
+
+function queueOf(to: string, isReliable: boolean): [key: string, openMax: number] {
+  return isReliable ? [`stream ${to}`, STREAMS_PER_MEMBER] : ['datagram', UNLIMITED];
+}
 
 /** The errors of a send() whose receiver or sender has gone since the call. */
 const LOSSES: readonly string[] = ['ERR_STREAM_FAILED', 'ERR_MEMBER_UNKNOWN', 'ERR_CLUSTER_STOPPED'];
@@ -97,8 +114,33 @@ export class SendQueue {
 
   /** Copies the data, so the program may reuse its buffer. */
   send(to: string, data: Uint8Array, isReliable: boolean, hasTopic = false): Promise<unknown> {
-    const [key, openMax] = isReliable ? [`stream ${to}`, STREAMS_PER_MEMBER] : ['datagram', UNLIMITED];
+    const [key, openMax] = queueOf(to, isReliable);
     return this.#enqueue('send', key, openMax, 1, data.length, [to, new Uint8Array(data), isReliable, hasTopic]);
+  }
+
+  /** Sends a message that its link has not taken. Do not change its data afterwards. */
+  divert({ to, data, hasTopic, mayUsePacket }: Diverted, isReliable: boolean, recall?: Recall): Promise<unknown> {
+    const [key, openMax] = queueOf(to, isReliable);
+    return this.#enqueue('send', key, openMax, 1, data.length, [to, data, isReliable, hasTopic, mayUsePacket], recall);
+  }
+
+  /** True when the next message that waits for a stream to this member can be recalled. */
+  mayRecall(to: string): boolean {
+    return this.#queues.get(queueOf(to, true)[0])?.waiting.first?.recall !== undefined;
+  }
+
+  /** Recalls the diverted messages that wait for a stream to this member, or to any. */
+  recall(to?: string): void {
+    for (const queue of to === undefined ? [...this.#queues.values()] : [this.#queues.get(queueOf(to, true)[0])]) {
+      if (!queue) continue;
+      const recalled: Call[] = [];
+      for (let left = queue.waiting.size; left > 0; left--) {
+        const call = queue.waiting.shift() as Call;
+        (call.recall ? recalled : queue.waiting).push(call);
+      }
+      for (const { recall, resolve } of recalled) resolve(recall?.());
+      this.#proceed(queue);
+    }
   }
 
   /** Broadcasts a copy of `head` and `data` as one message. */
@@ -176,6 +218,7 @@ export class SendQueue {
     messages: number,
     length: number,
     args: Call['args'],
+    recall?: Recall,
   ): Promise<unknown> {
     // Pass an oversized message on, so that the engine refuses it with an error that names the limit.
     if (length > STREAM_LIMITS.userBytes) return await this.#engine.call(name, ...args);
@@ -187,14 +230,27 @@ export class SendQueue {
     const queue = this.#queues.get(key) ?? { key, waiting: new Fifo(), open: 0, openMax, workedMs: this.#clock.now() };
     this.#queues.set(key, queue);
     this.#budget.add(key, bytes);
+    let heldBytes = bytes;
+    const release = (): void => {
+      this.#budget.add(key, -heldBytes);
+      heldBytes = 0;
+    };
+    const onRecall =
+      recall &&
+      ((failure?: unknown): Promise<unknown> => {
+        release();
+        return recall(failure);
+      });
     try {
-      const result = new Promise((resolve, reject) => queue.waiting.push({ name, args, messages, resolve, reject }));
+      const result = new Promise((resolve, reject) =>
+        queue.waiting.push({ name, args, messages, resolve, reject, recall: onRecall }),
+      );
       this.#proceed(queue);
       return await this.#clock.during(result);
     } catch (error) {
       throw calledFromHere(error);
     } finally {
-      this.#budget.add(key, -bytes);
+      release();
     }
   }
 
@@ -204,7 +260,7 @@ export class SendQueue {
   #proceed(changed?: CallQueue): void {
     assert((changed?.open ?? 0) >= 0, 'a call settles once');
     if (changed?.waiting.size) this.#ready.add(changed);
-    else if (changed?.open === 0) this.#queues.delete(changed.key);
+    else if (changed?.open === 0 && this.#queues.get(changed.key) === changed) this.#queues.delete(changed.key);
     for (const queue of this.#ready) {
       if (this.#callsLeft <= 0) break;
       this.#ready.delete(queue);
@@ -241,7 +297,11 @@ export class SendQueue {
         // into the same timeout, STREAMS_PER_MEMBER at a time.
         const isUnreachable =
           (error as HearsayError).code === 'ERR_STREAM_FAILED' && this.#clock.now() - queue.workedMs >= UNREACHABLE_MS;
-        if (isUnreachable) while (queue.waiting.size > 0) queue.waiting.shift()?.reject(error);
+        for (let left = isUnreachable ? queue.waiting.size : 0; left > 0; left--) {
+          const call = queue.waiting.shift() as Call;
+          if (call.recall) call.resolve(call.recall(error));
+          else call.reject(error);
+        }
         this.#proceed(queue);
       },
     );

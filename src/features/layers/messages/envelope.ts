@@ -27,6 +27,7 @@ import { ByteWriter } from '../byte-writer.ts';
  *        {"what":"drain","service","undo"}  gives the number of instances.
  *   5  A request for the program, as a topic frame.
  *   6  A notice between a publisher and a subscriber: one byte (NOTICE in topics/wire.ts).
+ *   7  An empty request, which only makes the receiver ask for the sender's clock. The answer is outcome 2.
  */
 export interface Envelope {
   readonly kind: number;

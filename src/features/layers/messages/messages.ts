@@ -18,6 +18,8 @@ import {
 import { type Arrival, Senders } from './senders.ts';
 
 const NO_DATA: Uint8Array = new Uint8Array(0);
+/** A request with a timeout of 0. Nobody waits for its answer. */
+const GREETING = Uint8Array.of(REQUEST_KIND.greeting, 0, 0, 0, 0);
 /** How long we retransmit an unconfirmed notice that tells a member that it was declared dead, ms. */
 const NOTICE_MS = 10_000;
 
@@ -31,11 +33,17 @@ interface SendOptions {
   readonly isReliable?: boolean;
 }
 
-/** Argument of the command `sendTopic`. `to` must be this member, or a member that runs the layer `topics`. */
-export interface TopicUnicast {
+/**
+ * Argument of the command `send`. With `hasTopic`, `to` must be this member, or a member that runs the layer `topics`.
+ * Without it, `to` must be another member.
+ */
+export interface Unicast {
   readonly to: string;
-  readonly frame: Uint8Array;
+  readonly data: Uint8Array;
+  readonly hasTopic: boolean;
   readonly isReliable: boolean;
+  /** Sends the same envelope in a datagram too. The receiver takes the one that arrives first. */
+  readonly hasCopy: boolean;
 }
 
 /** Argument of the command `answer`. */
@@ -48,7 +56,11 @@ export interface AnswerRequest {
 
 export interface MessagesCommands {
   ask: { args: AskRequest; answer: AskResult };
-  sendTopic: { args: TopicUnicast; answer: string | undefined };
+  send: { args: Unicast; answer: string | undefined };
+  /** Makes the member with this name ask for our clock. */
+  greet: { args: string; answer: undefined };
+  /** Like `written`, for a member's name. */
+  contacted: { args: string; answer: undefined };
   declaredDead: { args: { readonly to: readonly string[]; readonly senders: number }; answer: AskResult };
   written: { args: MemberRef; answer: undefined };
   savesKeys: { args: boolean; answer: undefined };
@@ -149,8 +161,15 @@ class Messages implements Layer {
   command(nowMs: number, ...call: AnyCommand): void {
     const [name, args, answer] = call as Command<MessagesCommands>;
     if (name === 'ask') this.#asker.ask(nowMs, args, answer);
-    else if (name === 'sendTopic') this.#sendTopic(nowMs, args, answer);
-    else if (name === 'declaredDead') {
+    else if (name === 'send') this.#sendUnicast(nowMs, args, answer);
+    else if (name === 'greet') {
+      this.#send(nowMs, ENVELOPE.request, args, this.#randomId(), { data: GREETING });
+      answer(undefined);
+    } else if (name === 'contacted') {
+      const member = this.#port.find(args);
+      if (member) this.written(nowMs, member, () => answer(undefined));
+      else answer(undefined);
+    } else if (name === 'declaredDead') {
       const notice = {
         to: args.to,
         requestKind: REQUEST_KIND.declaredDead,
@@ -198,17 +217,17 @@ class Messages implements Layer {
     else this.#port.refuse();
   }
 
-  /** Sends a message with a topic. `answer` gets the reason if that fails, and otherwise undefined. */
-  #sendTopic(
+  /** Sends a message of the program. `answer` gets the reason if that fails, and otherwise undefined. */
+  #sendUnicast(
     nowMs: number,
-    { to, frame, isReliable }: TopicUnicast,
+    { to, data, hasTopic, isReliable, hasCopy }: Unicast,
     answer: (problem: string | undefined) => void,
   ): void {
     const member = this.#port.find(to);
     if (member === undefined) answer('it is no longer a member');
     else if (to === this.#port.self.name) {
-      const isRefused = isReliable && this.#port.host.queue?.accepts(frame.length) === false;
-      if (!isRefused) this.#deliverTopic(to, frame, isReliable);
+      const isRefused = isReliable && this.#port.host.queue?.accepts(data.length) === false;
+      if (!isRefused) this.#deliverTopic(to, data, isReliable);
       answer(isRefused ? QUEUE_FULL : undefined);
     } else {
       const done = (problem: string | undefined): void => {
@@ -217,8 +236,10 @@ class Messages implements Layer {
         // and reschedules this layer's timer afterwards.
         else this.#port.callLayer('messages', 'written', member, () => answer(undefined));
       };
-      const envelope = this.#envelope(nowMs, ENVELOPE.topicMessage, to, this.#randomId(), frame);
-      this.#port.send(member, encodeEnvelope(envelope), { isReliable, isRefusable: true, done });
+      const kind = hasTopic ? ENVELOPE.topicMessage : ENVELOPE.message;
+      const envelope = encodeEnvelope(this.#envelope(nowMs, kind, to, this.#randomId(), data));
+      if (hasCopy) this.#port.send(member, envelope);
+      this.#port.send(member, envelope, { isReliable, isRefusable: true, done });
     }
   }
 

@@ -15,6 +15,7 @@ export const REQUEST_KIND = {
   operator: 4,
   topic: 5,
   routing: 6,
+  greeting: 7,
 } as const;
 
 /** How a member has answered. */
