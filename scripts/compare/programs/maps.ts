@@ -3,6 +3,8 @@ import type { Cluster, ClusterMap } from '../../../src/index.ts';
 import { type Case, STEADY, type World } from '../world.ts';
 
 const WRITE_MS = 20_000;
+/** The slowest loop needs 81 s for all writes. What it reads by then is late, not missing. */
+const READ_MS = 90_000;
 const VALUES = 1000;
 
 type Read = (key: string, value: Uint8Array | undefined, waitMs?: number) => void;
@@ -40,7 +42,7 @@ async function read(world: World, style: string, everyMs: number): Promise<void>
   await world.sim.runAsync(WRITE_MS / 2);
   void writer.registry().register({ name: 'web', port: 80 });
   void world.timed('registry.ready()', reader, reader.registry().ready('web'));
-  await world.sim.runAsync(WRITE_MS + 10_000);
+  await world.sim.runAsync(READ_MS - WRITE_MS / 2);
   world.worst('missing: values of a popular key', count);
 }
 
