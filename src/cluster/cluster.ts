@@ -659,7 +659,6 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
       running: parts.running,
       workers: parts.workers,
       calls: parts.calls,
-      sendQueue: parts.sendQueue,
       sendRouter: parts.sendRouter,
       instances: () => parts.registry?.own ?? [],
       maps: () => parts.maps,

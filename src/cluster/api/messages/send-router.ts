@@ -60,6 +60,23 @@ export class SendRouter {
     this.#greeted.delete(name);
   }
 
+  /** Before a leave: waits until all messages are sent. Resolves with false if `limitMs` did not suffice. */
+  async flush(limitMs: number): Promise<boolean> {
+    const { links, queue, clock } = this.#port;
+    const endMs = clock.now() + limitMs;
+    const leftMs = (): number => Math.max(1, Math.floor(endMs - clock.now()));
+    // A message that its link hands back goes into the send queue, and may return from there.
+    let isSent: boolean;
+    do {
+      await links.flushed(leftMs());
+      isSent = queue.isIdle || (await queue.sent(leftMs()));
+    } while (isSent && !links.isFlushed && leftMs() > 1);
+    if (isSent && links.isFlushed) return true;
+    // This cannot wait for stop(): members refuse the datagrams of a sender that has left.
+    this.sendLast();
+    return false;
+  }
+
   /** Writes what the links can take now. The other default messages, and all later ones, take datagrams. */
   sendLast(): void {
     this.#isEnding = true;

@@ -13,7 +13,6 @@ import { listNames } from '../../../features/topics/flushes.ts';
 import { encodeFarewell } from '../../leaf/request.ts';
 import type { MemberCalls } from '../calls/member-calls.ts';
 import type { ClusterMaps } from '../maps/maps.ts';
-import type { SendQueue } from '../messages/send-queue.ts';
 import type { SendRouter } from '../messages/send-router.ts';
 import { Budget, PARTING_MS } from './budget.ts';
 import { Closer } from './closer.ts';
@@ -26,7 +25,6 @@ export interface EndingNode extends LayerCaller, WorkingNode {
   readonly cluster: object;
   readonly lastingClock: Timers;
   readonly calls: MemberCalls;
-  readonly sendQueue: SendQueue;
   readonly sendRouter: SendRouter;
   instances(): readonly Registration[];
   maps(): ClusterMaps | undefined;
@@ -106,20 +104,9 @@ export async function leave(node: EndingNode, timeoutMs: number, lingerMs: numbe
   }
 }
 
-async function flush(node: EndingNode, timeoutMs: number): Promise<void> {
-  const { clock, pubSub, calls, sendQueue, warn } = node;
-  const endMs = clock.now() + timeoutMs / 2;
-  const leftMs = (): number => Math.max(1, Math.floor(endMs - clock.now()));
+async function flush({ pubSub, sendRouter, warn }: EndingNode, timeoutMs: number): Promise<void> {
   const published = pubSub.close(timeoutMs);
-  // A message that its link hands back goes into the send queue, and may return from there.
-  let isSent: boolean;
-  do {
-    await calls.flushed(leftMs());
-    isSent = sendQueue.isIdle || (await sendQueue.sent(leftMs()));
-  } while (isSent && !calls.isFlushed && leftMs() > 1);
-  isSent &&= calls.isFlushed;
-  // Members refuse the datagrams of a sender that has left.
-  if (!isSent) node.sendRouter.sendLast();
+  const isSent = await sendRouter.flush(timeoutMs / 2);
   const members = await published;
   if (isSent && members.length === 0) return;
   const to = members.length > 0 ? ` to ${listNames(members)}` : '';
