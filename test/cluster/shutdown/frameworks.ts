@@ -100,6 +100,16 @@ export const FRAMEWORK_ROWS: Row[] = [
     expected: ['bye', ENDED],
   },
   {
+    name: 'Fastify: its pool outlasts the shards, also with an entry between it and `cluster`',
+    program: `
+      const app = (await load('fastify')).default().addHook('onClose', async () => pool.end());
+      await app.listen({ host: '${host}', port: 0 });
+      await cluster.singleton('one', { gain: () => 0, lose: async () => log(await pool.query(5)) }).ready();
+      cluster.shutdownOnSignals({ close: [app, () => log('entry'), cluster] });`,
+    observe: (scene) => scene.ending(),
+    expected: clean('entry', 'row', 'pool ended'),
+  },
+  {
     name: 'Fastify: with its server listed first, the request that follows a streamed response is answered',
     program: `
       const app = (await load('fastify')).default().addHook('onClose', async () => pool.end());
