@@ -263,6 +263,7 @@ export class ClusterParts {
   /** Makes the exit of the process send what stop() would send. */
   watchExit(): void {
     this.#forgetExit = sendAtExit(() => {
+      this.shards.announceEnd();
       this.#sendLast();
       return this.bridge?.exiting?.();
     });

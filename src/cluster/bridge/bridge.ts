@@ -42,6 +42,8 @@ export interface RuntimeCommands {
   /** From now on, reports a gap for each change of membership after which a broadcast may have been missed. */
   watchGaps: { args: []; answer: undefined };
   renewLeases: { args: [request: LeaseRequest]; answer: undefined };
+  /** Checks whether the process of a member that has failed silently has ended. */
+  hasEnded: { args: [name: string]; answer: boolean };
   /** Pings a member. If `address` is given, the ping goes there, and `name` need not be a known member. */
   ping: { args: [name: string, address?: string]; answer: number };
   /** Pings all living members. */

@@ -54,6 +54,7 @@ export interface CommandDriver {
   turn<T>(step: (nowMs: number) => T): T;
   resolve(seeds: readonly string[]): Promise<ResolvedSeeds>;
   renewLeases(request: LeaseRequest): void;
+  hasEnded(name: string): Promise<boolean>;
   watchGaps(): void;
   stats(): ClusterStats;
   /** The node is about to leave, so it stops reconnecting to failed members and seeds. */
@@ -234,6 +235,7 @@ export class CommandRunner {
     },
     watchGaps: async () => void this.#driver.watchGaps(),
     renewLeases: async (request) => void this.#driver.renewLeases(request),
+    hasEnded: (name) => this.#driver.hasEnded(name),
     ping: async (name, address) => {
       const at = address === undefined ? undefined : targetAddress(address);
       if (address !== undefined && !at) throw invalidArgument(invalidValue('address', address, '"ip:port"'));

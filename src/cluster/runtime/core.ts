@@ -75,6 +75,7 @@ export class RuntimeCore {
       keyring,
       turn: (step) => driver.turn(step),
       renewLeases: (request) => driver.renewLeases(request),
+      hasEnded: (name) => driver.hasEnded(name),
       watchGaps: () => this.#absences.watch(),
       stats: () => this.#stats(),
       leaving: () => {

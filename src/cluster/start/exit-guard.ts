@@ -6,6 +6,7 @@ import nodeModule from 'node:module';
 import { constants } from 'node:os';
 import { rethrow } from '../../core/util/error-helpers.ts';
 import { atNextTurn } from '../bridge/system-clock.ts';
+import { finishWrites } from './last-writes.ts';
 
 /** A wrapper such as npm forwards a signal that its whole process group has got. That copy comes within this time, ms. */
 export const COPY_MS = 250;
@@ -88,6 +89,14 @@ class ExitGuard {
       if (worker) worker.exitedAfterDisconnect = true;
       // A member with `unref` would let the process end meanwhile.
       const timer = setInterval(() => undefined, 60_000);
+      // The program runs on meanwhile, and may exit by itself.
+      process.on('exit', () => {
+        if (this.#stage !== 'handing over') return;
+        this.retire();
+        if (cause !== 'uncaughtException') dieOf(cause);
+        console.error(error);
+        process.exitCode = 1;
+      });
       void this.handOver().then(() => {
         clearInterval(timer);
         this.#end(cause, error);
@@ -96,18 +105,26 @@ class ExitGuard {
   }
 
   #end(cause: Cause, error: unknown): void {
-    this.retire();
-    // For a rejection, Node shows the program's source line, and for a throw it shows ours.
-    if (cause === 'uncaughtException' && error instanceof Error && process.listenerCount('unhandledRejection') === 0)
-      void Promise.reject(error);
     // Node prints a warning, such as that of lost state, only in the next tick.
     atNextTurn(() => {
-      if (cause === 'uncaughtException') rethrow(error);
-      process.kill(process.pid, cause);
-      // Process 1 ignores the signal.
-      process.exit(128 + constants.signals[cause as NodeJS.Signals]);
+      this.retire();
+      if (cause !== 'uncaughtException') dieOf(cause);
+      // They have had this error already.
+      process.removeAllListeners('uncaughtExceptionMonitor');
+      // For a rejection, Node shows the program's source line, and for a throw it shows ours.
+      if (error instanceof Error && process.listenerCount('unhandledRejection') === 0) {
+        void Promise.reject(error);
+        atNextTurn(() => rethrow(error));
+      } else rethrow(error);
     });
   }
+}
+
+function dieOf(signal: NodeJS.Signals): never {
+  finishWrites();
+  process.kill(process.pid, signal);
+  // Process 1 ignores the signal.
+  process.exit(128 + constants.signals[signal]);
 }
 
 /** Only a child process can be a worker. Others do not load node:cluster, which takes some milliseconds. */

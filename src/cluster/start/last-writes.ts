@@ -14,7 +14,7 @@ export function sendAtExit(sendLast: SendLast): () => void {
   };
 }
 
-function finishWrites(): void {
+export function finishWrites(): void {
   const flags = [...members].map((sendLast) => sendLast());
   const endMs = performance.now() + EXIT_MS;
   for (const done of flags) if (done) Atomics.wait(done, 0, 0, endMs - performance.now());

@@ -1,5 +1,6 @@
 import { STREAM_REFUSED, type WatchTarget } from '../protocol/base/types.ts';
 import type { StreamConnection } from '../transport/stream-connection.ts';
+import type { Address } from '../util/address.ts';
 import { bytesEqual } from '../util/bytes.ts';
 import { atOnce } from '../util/sliced-task.ts';
 import { decodeMessage } from '../wire/decode.ts';
@@ -89,6 +90,7 @@ export class CrashWatch {
       this.#cancelTimer?.();
       if (isHeld) {
         this.#failingSinceMs = undefined;
+        this.#streams.watched = this.target.address;
         engine.noteWatchOpened(isEndToEnd);
         connection.persist?.();
       } else {
@@ -99,6 +101,7 @@ export class CrashWatch {
     connection.onEnd((error) => {
       this.#cancelTimer?.();
       connection.destroy();
+      if (isHeld && !this.#isStopped && error === undefined) this.#streams.watched = undefined;
       if (isHeld && world.now() - this.#quickSinceMs >= PAUSE.firstMs) {
         this.#quickSinceMs = world.now();
         this.#quickLeft = QUICK_ATTEMPTS;
@@ -122,6 +125,21 @@ export class CrashWatch {
       turn((nowMs) => engine.handleWatchBlocked(nowMs, this.target.name));
     }
   }
+}
+
+/**
+ * Resolves with true when the process at this address has ended, because its port refuses a connection. But if a member
+ * that has not closed our watch connection refuses too, the refusals come from a firewall.
+ */
+export async function hasEnded({ engine, world, watched }: NodeStreams, address: Address): Promise<boolean> {
+  const refuses = (to: Address): Promise<boolean> =>
+    new Promise((resolve) =>
+      world.connect(to, engine.config.tcpTimeoutMs, (outcome) => {
+        if (!(outcome instanceof Error)) outcome.destroy();
+        resolve(outcome instanceof Error && whyFailed(outcome) === STREAM_REFUSED);
+      }),
+    );
+  return (await refuses(address)) && !(watched && (await refuses(watched)));
 }
 
 /** Returns the payload of an ack; undefined for any other message. */

@@ -6,7 +6,7 @@ import type { StreamConnection } from '../transport/stream-connection.ts';
 import type { Address } from '../util/address.ts';
 import { LINK } from '../wire/link.ts';
 import { AcceptedStream } from './accepted-stream.ts';
-import { CrashWatch } from './crash-watch.ts';
+import { CrashWatch, hasEnded } from './crash-watch.ts';
 import { LayerLinks } from './links/layer-links.ts';
 import { LeaseProbes } from './links/lease-probes.ts';
 import { type LinkOwner, PeerLinks } from './links/peer-links.ts';
@@ -93,6 +93,12 @@ export class NodeDriver {
     if (this.#isStopped) return;
     this.#leases ??= new LeaseProbes(this.engine, this.#world, this.#world.leaseOffload);
     this.#leases.renew(request);
+  }
+
+  /** Checks whether the process of a member that has failed silently has ended. */
+  async hasEnded(name: string): Promise<boolean> {
+    const member = this.engine.member(name);
+    return this.watchesForCrashes && member !== undefined && hasEnded(this.#streams, member.address);
   }
 
   /** Calls the engine, then does what it asks for. */

@@ -1,6 +1,7 @@
 import type { StreamAnswer, StreamRequest } from '../protocol/base/types.ts';
 import type { GossipEngine } from '../protocol/engine.ts';
 import type { StreamConnection } from '../transport/stream-connection.ts';
+import type { Address } from '../util/address.ts';
 import type { LinkKind } from '../wire/link.ts';
 import type { StreamReader, StreamResult } from '../wire/stream.ts';
 import type { PeerLinks } from './links/peer-links.ts';
@@ -30,6 +31,8 @@ export class NodeStreams {
   readonly pace: Pace;
   /** Idle connections that other members keep open to notice at once when this process ends. The oldest comes first. */
   readonly watchers = new Set<StreamConnection>();
+  /** Where our latest watch connection went, unless the other side has closed it gracefully. */
+  watched: Address | undefined;
 
   constructor(engine: GossipEngine, world: StreamWorld, turn: Turn, bytesMax?: number) {
     this.engine = engine;

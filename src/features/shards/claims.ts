@@ -195,10 +195,10 @@ export class Claims {
   /** The time from which the list of hosts has been stable long enough for a claim. */
   get #stableAtMs(): number {
     const { lease, presence } = this.#port;
-    const { stability } = this.#context.hosts;
+    const { stability, refusedMs } = this.#context.hosts;
     const changedMs = this.#isNewcomer ? stability.departedMs : stability.changedMs;
     if (lease.needed > 0) return Math.max(changedMs, lease.lostZoneContactMs) + LEASED_STABLE_MS;
-    return presence.generation === 0 ? changedMs + STABLE_MS : 0;
+    return Math.max(presence.generation === 0 ? changedMs + STABLE_MS : 0, refusedMs + LEASED_STABLE_MS);
   }
 
   /**

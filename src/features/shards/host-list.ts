@@ -17,9 +17,15 @@ export interface Departure {
   readonly hasEnded: boolean;
 }
 
+const mayServe = ({ hasEnded, host }: Departure): boolean => !hasEnded && host.stage === STAGE.host;
+
 /** The host records that this member has received for one named set of shards. */
 export class HostList {
   onChange: (() => void) | undefined;
+  /** Set by a host whose quorum depends on `sizeWithSilent`. */
+  checksSilent = false;
+  /** When the latest host fell silent that was then found to have ended. Behind a firewall it may still hold a lease. */
+  refusedMs = Number.NEGATIVE_INFINITY;
   readonly #name: string;
   readonly #port: ShardsPort;
   readonly #records = new Map<string, HostRecord>();
@@ -163,7 +169,19 @@ export class HostList {
     const arrivals = after.hosts.filter(({ name }) => !before.host(name));
     const added = arrivals.filter(({ name }) => !this.#silent.delete(name));
     for (const name of [...this.#silent].slice(0, added.length)) this.#silent.delete(name);
-    for (const { name } of before.hosts) if (this.#departures.get(name)?.hasEnded === false) this.#silent.add(name);
+    for (const { name } of before.hosts) {
+      const departure = this.#departures.get(name);
+      if (!departure || !mayServe(departure)) continue;
+      this.#silent.add(name);
+      if (this.checksSilent) void this.#checkSilent(name, departure.atMs);
+    }
+  }
+
+  async #checkSilent(name: string, atMs: number): Promise<void> {
+    if (!(await this.#port.hasEnded(name)) || this.#departures.get(name)?.atMs !== atMs) return;
+    this.#silent.delete(name);
+    this.refusedMs = Math.max(this.refusedMs, atMs);
+    this.#changed();
   }
 
   #noteDeparture(host: Host, isReplaced: boolean): void {
@@ -173,8 +191,9 @@ export class HostList {
     const before = this.#view.host(name) && this.#view.all;
     const known = this.#departures.get(name) ?? { atMs: nowMs, before, hasEnded: false };
     const hasEnded = known.hasEnded || isReplaced || port.absence(name) === 'ended';
-    this.#departures.set(name, { ...known, host, hasEnded });
-    if (hasEnded) this.#silent.delete(name);
+    const departure = { ...known, host, hasEnded };
+    this.#departures.set(name, departure);
+    if (!mayServe(departure)) this.#silent.delete(name);
     // Forget a departed host when its departure is old, or when too many are kept. But keep it while the map still has
     // its record, because the map would not report that record again.
     const isOld = nowMs - known.atMs > TAKEOVER_MS_MAX || this.#departures.size > DEPARTURES_MAX;

@@ -43,5 +43,7 @@ export interface ShardsPort {
    * zone is unreachable. 'silent': any other reason.
    */
   absence(name: string): 'ended' | 'silent' | 'zoneLost';
+  /** Checks whether the process of a silent member has ended. Members that end together all count as silent. */
+  hasEnded(name: string): Promise<boolean>;
   warn(code: WarningCode, fields: object, message: string): void;
 }

@@ -113,6 +113,7 @@ export class ShardHost {
     });
     this.#context = context;
     this.#quorum = quorum;
+    context.hosts.checksSilent = quorum === 'half';
     this.hooks = hooks;
     this.standby = new Standby(context, minUptimeMs);
     this.#store = hooks?.store;

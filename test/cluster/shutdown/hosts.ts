@@ -1,5 +1,7 @@
 // Hosts of state in memory that have not called shutdownOnSignals(), or that end in another way than by its signals.
+import { once } from 'node:events';
 import { actors } from 'hearsay/actors';
+import { STAGE } from '../../../src/features/shards/hosts.ts';
 import type { Row } from './scene.ts';
 
 const COUNTERS = { init: () => ({ count: 0 }), methods: { add: (one) => ++one.count } };
@@ -46,6 +48,44 @@ export const HOST_ROWS: Row[] = [
     })),
   ),
   {
+    name: 'an exit of the program during the handover does not hide the error',
+    program: `${HOST}
+      cluster.on('message', () => {
+        setImmediate(() => process.exit(0));
+        throw new TypeError('broken');
+      });`,
+    async observe({ witness, program }) {
+      await witness.send('a', '', { reliable: true });
+      return [await program.ended(), program.output.match(/^TypeError: broken/gm)];
+    },
+    expected: [1, ['TypeError: broken']],
+  },
+  {
+    name: 'a monitor gets the error once',
+    program: `${HOST}
+      process.on('uncaughtExceptionMonitor', () => log('own'));
+      cluster.on('message', () => { throw new TypeError('broken'); });`,
+    observe: message,
+    expected: [[2], 1, 'own', 'TypeError: broken'],
+  },
+  ...[
+    ['SIGTERM', ''],
+    [0, "process.on('SIGTERM', () => process.exit());"],
+  ].map(([end, handler]) => ({
+    name: `the host of a singleton announces its end: ${end}`,
+    program: `await cluster.singleton('job', { gain() {} }).ready(); ${handler}`,
+    async observe({ witness, program }) {
+      await witness.singleton('job').ready();
+      const hosts = witness.map('hearsay.shards');
+      if (!hosts.of('a').get('job')) await once(hosts, 'change');
+      const changed = once(hosts, 'change');
+      program.signal('SIGTERM');
+      const [code, [{ value }]] = await Promise.all([program.ended(), changed]);
+      return [code ?? program.endingSignal, JSON.parse(Buffer.from(value)).stage];
+    },
+    expected: [end, STAGE.draining],
+  })),
+  {
     name: "a listener that raises the signal again only when it is alone, like signal-exit's, still ends a host",
     program: `${HOST}
       process.on('SIGTERM', function own() {
@@ -75,10 +115,10 @@ export const HOST_ROWS: Row[] = [
     expected: [[2], 0],
   },
   {
-    name: 'only a running host with state in memory listens',
+    name: 'only a running host listens, and only for state in memory or the default quorum',
     program: `
       const count = () => log(['SIGTERM', 'uncaughtException'].map((event) => process.listenerCount(event)).join());
-      cluster.singleton('job', { gain() {} });
+      cluster.singleton('job', { gain() {}, quorum: 1 });
       count();
       ${HOST}
       count();

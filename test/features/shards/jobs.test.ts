@@ -120,6 +120,17 @@ describe('by default', () => {
     expect(starts).toEqual(['n0', successor, 'n0']);
   });
 
+  test('a host behind a firewall that refuses its connections does not take the others for ended', async () => {
+    const { sim, running } = await hosts(3);
+    for (const node of sim.up) node.refusals++;
+    // An attempt to connect has no bytes.
+    sim.rule(({ from, to, lengthBytes }) =>
+      lengthBytes > 0 && (from === 'n0') !== (to === 'n0') ? 'drop' : undefined,
+    );
+    await sim.runAsync(20_000);
+    expect([...running]).not.toContain('n0');
+  });
+
   test('a minority stays stopped after the others have been silent for over an hour', LONG, async () => {
     const { sim, starts } = await hosts(3);
     sim.partition(['n0']);
@@ -143,6 +154,24 @@ describe('by default', () => {
     }
     await sim.runAsync(5000);
     expect([starts, [...running]]).toEqual([['n0'], ['n0']]);
+  });
+
+  test.each([
+    [3, 1],
+    [8, 2],
+  ])('when %i hosts are killed down to %i at once, a survivor runs it', async (count, survivors) => {
+    const { sim, running } = await hosts(count);
+    for (let i = 0; i < count - survivors; i++) sim.crash(`n${i}`, { closeSockets: true });
+    await sim.runAsync(20_000);
+    expect([...running]).toEqual([`n${count - survivors}`]);
+  });
+
+  test('hosts that stop at once no longer count, even if their machines then vanish', async () => {
+    const { sim, running } = await hosts(5);
+    await sim.untilAsync(Promise.all(['n0', 'n1', 'n2', 'n3'].map((name) => sim.cluster(name).stop())), 5000);
+    sim.partition(['n4']);
+    await sim.runAsync(20_000);
+    expect([...running]).toEqual(['n4']);
   });
 
   test('silent hosts that are replaced one by one never add up to a majority', async () => {

@@ -82,6 +82,8 @@ export class ClusterShards {
   #groups: Groups | undefined;
   /** The hosts whose state is only in memory. */
   readonly #stateful: ShardHost[] = [];
+  /** The hosts of singletons with the default quorum, which counts them until they announce their end. */
+  readonly #counted: ShardHost[] = [];
   #forgetExit: (() => void) | undefined;
 
   constructor(cluster: ShardsCluster, links: MemberCalls, clock: Clock, warn: Warn, groupsClass: () => typeof Groups) {
@@ -169,7 +171,12 @@ export class ClusterShards {
       throw new HearsayError('ERR_STATE_LOST', `this node has left, and discarded the state of ${count} of its shards`);
   }
 
+  announceEnd(): void {
+    for (const host of this.#counted.splice(0)) void host.drain(undefined);
+  }
+
   stop(): void {
+    this.announceEnd();
     this.#forgetExit?.();
     this.#groups?.stop();
   }
@@ -224,20 +231,19 @@ export class ClusterShards {
         minUptimeMs,
         callbacks: { ...callbacks, isJob: isStateless && !answer } as Callbacks,
       });
-      if (lose) this.#keepState(host);
+      const watched = lose ? this.#stateful : isStateless && quorum === undefined ? this.#counted : undefined;
+      if (watched?.push(host)) this.#forgetExit ??= this.beforeExit?.(() => this.#handOverState());
     }
     const opened = known ?? (count === SINGLETON ? new Singleton(group) : new Shards(group, count));
     this.#opened.set(name, opened);
     return opened;
   }
 
-  #keepState(host: ShardHost): void {
-    this.#stateful.push(host);
-    this.#forgetExit ??= this.beforeExit?.(async () => {
-      await Promise.all(this.#stateful.map((one) => one.drain(undefined)));
-      // Otherwise a call that is on its way here would have an unknown outcome.
-      await this.#links.goodbye(0);
-    });
+  async #handOverState(): Promise<void> {
+    if (this.#stateful.length === 0) return;
+    await Promise.all(this.#stateful.map((one) => one.drain(undefined)));
+    // Otherwise a call that is on its way here would have an unknown outcome.
+    await this.#links.goodbye(0);
   }
 
   #isInLostZone(member: Member): boolean {
@@ -266,6 +272,7 @@ export class ClusterShards {
         if (member?.status === 'left' || member?.failure === 'crashed') return 'ended';
         return member && isLiving(member) && this.#isInLostZone(member) ? 'zoneLost' : 'silent';
       },
+      hasEnded: (name) => this.#links.hasEnded(name),
       warn: this.#warn,
     });
     return this.#groups;

@@ -78,6 +78,14 @@ export class MemberCalls {
         .catch(() => undefined);
   }
 
+  /** The call fails only when the node has stopped. */
+  hasEnded(name: string): Promise<boolean> {
+    return this.#port
+      .bridge()
+      .call('hasEnded', name)
+      .catch(() => false);
+  }
+
   /** True when a link may be opened: this node is running, and the name belongs to a living hearsay member. */
   mayReach(name: string): boolean {
     const member = this.#isStopped ? undefined : this.#port.member(name);
