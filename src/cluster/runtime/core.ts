@@ -85,6 +85,11 @@ export class RuntimeCore {
     this.#namesake = new Namesake({ clock, commands: this.commands, fail: parts.fail });
   }
 
+  /** True when the name of this node is also that of a process that started later, and so has to end. */
+  get hasYoungerNamesake(): boolean {
+    return this.#namesake.isOlder;
+  }
+
   stop(): void {
     this.#stopFollowingKeys();
     this.#absences.stop();

@@ -24,6 +24,8 @@ export function nameTaken(name: string, other: string): HearsayError {
 
 /** Settles a conflict with another live process of this node's name: the one that started later ends. */
 export class Namesake {
+  /** True when this node has started before the process of its last conflict. */
+  isOlder = false;
   readonly #port: NamesakePort;
   #cancel: (() => void) | undefined;
   #isStopped = false;
@@ -33,6 +35,8 @@ export class Namesake {
   }
 
   onConflict({ member, other, otherStartedMs }: Extract<GossipEvent, { readonly type: 'conflict' }>): void {
+    const wasOlder = this.isOlder;
+    this.isOlder = false;
     if (otherStartedMs === undefined || member.startedMs === 0) return;
     const { commands, fail } = this.#port;
     const address = formatAddress(other);
@@ -45,9 +49,11 @@ export class Namesake {
           () => left > 1 && ping(left - 1),
         ),
       );
+    this.isOlder = !isYounger;
     if (isYounger) ping(PINGS);
     // The other members do not pass on a second address of a name, so the younger process may not know of this one.
-    else this.#later(() => commands.joinAddresses([other]));
+    // A repeated conflict must not put off the exchange that is already due.
+    else if (!wasOlder || !this.#cancel) this.#later(() => commands.joinAddresses([other]));
   }
 
   stop(): void {
@@ -57,6 +63,10 @@ export class Namesake {
 
   #later(run: () => unknown): void {
     this.#cancel?.();
-    if (!this.#isStopped) this.#cancel = this.#port.clock.after(LOOK_MS, run);
+    if (this.#isStopped) return;
+    this.#cancel = this.#port.clock.after(LOOK_MS, () => {
+      this.#cancel = undefined;
+      run();
+    });
   }
 }

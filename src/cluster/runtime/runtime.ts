@@ -19,7 +19,7 @@ import type { HeartbeatOffload } from '../../core/transport/heartbeat-offload.ts
 import { HeartbeatTable, ONE_ROW } from '../../core/transport/heartbeat-table.ts';
 import type { NetTransport } from '../../core/transport/net-transport.ts';
 import type { StreamConnection, Transport, TransportHandlers } from '../../core/transport/transport.ts';
-import type { Address } from '../../core/util/address.ts';
+import { type Address, formatAddress } from '../../core/util/address.ts';
 import { Backoff } from '../../core/util/backoff.ts';
 import { TIMER_MS_MAX } from '../../core/util/clock.ts';
 import { HearsayError } from '../../core/util/errors.ts';
@@ -54,6 +54,8 @@ import { assertKeysAccepted, joinFailed } from './targets.ts';
 /** Pause between two join attempts, which are repeated until `joinTimeoutMs` has passed. */
 const JOIN_RETRY = { firstMs: 100, maxMs: 1000 };
 const SEEN_POLL_MS = 250;
+/** How long start() waits for a younger process of its name to end, ms. One of an earlier release never does. */
+const NAMESAKE_WAIT_MS = 10_000;
 
 /**
  * The largest `stallAfterMs` with which links (persistent connections to other members) are handed to the program's
@@ -420,13 +422,15 @@ export class NodeRuntime {
     const { joined, problems, onlySelf } = outcome;
     const { nameConflict } = this.#operatorWarnings;
     // If that is the default name (the host name), Cluster.start() tries again with a longer one.
-    if (nameConflict) throw nameTaken(name, nameConflict);
+    const canRename = settings.naming === 'host' && !this.#hooks.transport;
+    if (nameConflict && (canRename || !(await this.#outliveNamesake()))) throw nameTaken(name, nameConflict);
     if (joined === 0) assertKeysAccepted(problems);
     if (await this.#pool?.isRefused()) {
       if (requireJoin) throw new HearsayError('ERR_JOIN_FAILED', REFUSED);
       return { ...outcome, joined: 0 };
     }
-    if (requireJoin && joined > 0 && !(await commands.untilSeen(answered))) {
+    const isSeedGone = answered.length === 1 && formatAddress(answered[0] as Address) === nameConflict;
+    if (requireJoin && joined > 0 && !isSeedGone && !(await commands.untilSeen(answered))) {
       this.#assertRunning();
       throw new HearsayError(
         'ERR_JOIN_FAILED',
@@ -435,6 +439,19 @@ export class NodeRuntime {
     }
     if (requireJoin && joined === 0 && !onlySelf) throw joinFailed(seeds, problems);
     return outcome;
+  }
+
+  /** Waits until a younger process of this name has ended. Resolves with false if the other one is older, or stays. */
+  async #outliveNamesake(): Promise<boolean> {
+    const untilMs = this.#now() + NAMESAKE_WAIT_MS;
+    while (this.#core?.hasYoungerNamesake) {
+      await new Promise((resolve) => setTimeout(resolve, SEEN_POLL_MS));
+      this.#assertRunning();
+      const claim = this.#driver.turn((now) => this.#engine.claimName(now));
+      if (claim === 'ours') return true;
+      if (claim === 'taken' && this.#now() >= untilMs) break;
+    }
+    return false;
   }
 
   /**

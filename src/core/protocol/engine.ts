@@ -507,6 +507,16 @@ export class GossipEngine {
     return this.#parts.members.info(this.#parts.members.selfSlot);
   }
 
+  /** Whose our name is. If another process has kept it, this also probes that process again. */
+  claimName(nowMs: number): 'ours' | 'taken' | 'undecided' {
+    this.#advance(nowMs);
+    const { nameClaim } = this.#parts;
+    const { isOurs, isTaken } = nameClaim;
+    nameClaim.retry(nowMs);
+    if (isOurs) return 'ours';
+    return isTaken ? 'taken' : 'undecided';
+  }
+
   /** True after another member has sent a state in which we are alive at our address. */
   get isSeen(): boolean {
     return this.#parts.pushPull.isSeen;

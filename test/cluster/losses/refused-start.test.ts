@@ -1,9 +1,10 @@
 // A process whose name is taken, or whose keys differ, must not run beside the cluster.
+import { hostname } from 'node:os';
 import { expect, it } from 'vitest';
 import { freePort } from '../../../scripts/programs.mjs';
 import { nextEvent, startNode, untilMembers } from '../../helpers/clusters.ts';
 import { LONG } from '../../helpers/long.ts';
-import { runMember } from './member.ts';
+import { programFolder, runMember } from './member.ts';
 
 const [OURS, OTHERS] = [1, 2].map((byte) => [Buffer.alloc(16, byte).toString('base64')]);
 const FAST = { profile: 'fast' } as const;
@@ -19,6 +20,46 @@ it('a process whose name is taken does not start, and starts without a name', as
   expect(second.output).not.toMatch(/^ready/m);
   await runMember({ seeds }, READY).until(/^ready/m);
   expect(seed.member('web')).toMatchObject({ address: old.self.address, status: 'alive' });
+});
+
+/** Starts a process that began before all others, by its clock, but is the last to reach its seeds. */
+function runOlder(options: object) {
+  const folder = programFolder();
+  folder.write(
+    'older.mjs',
+    `import { Cluster } from 'hearsay';
+    const { now } = Date;
+    Date.now = () => now() - 600_000;
+    const cluster = await Cluster.start(${JSON.stringify({ bind: '127.0.0.1:0', thread: 'inline', ...options })});
+    console.log('ready', cluster.self.address, cluster.name);`,
+  );
+  return folder.node(['older.mjs']);
+}
+
+it.each([false, true])('the older process of a name starts, with requireJoin %s', LONG, async (requireJoin) => {
+  const seed = await startNode('seed', { profile: 'lan' });
+  const options = { profile: 'lan', seeds: [seed.self.address] } as const;
+  const younger = await startNode('web', { ...options, requireJoin: true });
+  const failure = new Promise((resolve) => younger.on('error', resolve));
+  const older = runOlder({ ...options, name: 'web', requireJoin });
+  await older.until(/^ready .*\n/m);
+  expect(await failure).toMatchObject({ code: 'ERR_NAME_CONFLICT' });
+  await untilMembers(seed, () => older.output.includes(`ready ${seed.member('web')?.address} web`));
+});
+
+it('the older process of a name starts when the younger is its only seed', LONG, async () => {
+  const younger = await startNode('web', FAST);
+  const failure = new Promise((resolve) => younger.on('error', resolve));
+  await runOlder({ ...FAST, name: 'web', seeds: [younger.self.address], requireJoin: true }).until(/^ready/m);
+  expect(await failure).toMatchObject({ code: 'ERR_NAME_CONFLICT' });
+});
+
+it('an older process with the default name takes a longer one, and ends nobody', LONG, async () => {
+  const younger = await startNode(hostname(), FAST);
+  const older = runOlder({ ...FAST, bind: `127.0.0.1:${await freePort()}`, seeds: [younger.self.address] });
+  await older.until(/^ready/m);
+  await untilMembers(younger, (members) => members.length === 2);
+  expect(younger.isStopped).toBe(false);
 });
 
 it('a killed process restarts under its name at once', LONG, async () => {

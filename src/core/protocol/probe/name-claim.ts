@@ -90,6 +90,11 @@ export class NameClaim implements Waiting {
     return this.#stage === STAGE.settled;
   }
 
+  /** True when another process has answered the last probe under our name. */
+  get isTaken(): boolean {
+    return this.#stage === STAGE.taken;
+  }
+
   /** Called when a member reports our name at another address, as alive or as dead. */
   onContested(nowMs: number, other: Address, incarnation: number, status: number, startedMs: number): void {
     // If our previous process is known as dead, a claim is needed only when some member runs memberlist. hearsay lets a
@@ -113,6 +118,11 @@ export class NameClaim implements Waiting {
   whenDecided(nowMs: number, callback: (nowMs: number) => void): void {
     if (this.#isUndecided) this.#waiting.push(callback);
     else callback(nowMs);
+  }
+
+  /** If another process has kept our name, probes it again now, and takes the name when it is gone. */
+  retry(nowMs: number): void {
+    if (this.isTaken) this.#ask(nowMs, this.#other as Address);
   }
 
   get #isUndecided(): boolean {
