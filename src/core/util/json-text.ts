@@ -10,6 +10,12 @@ const PATH_CHARACTERS = 200;
  */
 const PLAIN_TEXT = /^[ !#-[\]-\ud7ff]*$/;
 
+const FIX = 'Convert it first to an array, a plain object, a string or null';
+
+interface Convertible {
+  toJSON(key: string): unknown;
+}
+
 interface Problem {
   path: string;
   readonly found: string;
@@ -36,7 +42,7 @@ export function jsonText(value: unknown, root = 'value'): string {
   // This comes first, because it throws for a circular reference.
   const text = JSON.stringify(value);
   const problem = text === undefined ? { path: '', found: typeof value } : problemIn(value, 0, false);
-  if (problem) throw new HearsayError('ERR_ARGUMENT_INVALID', describe(root, problem));
+  if (problem) throw new HearsayError('ERR_ARGUMENT_INVALID', `${describe(root, problem)}. ${FIX}`);
   return text;
 }
 
@@ -49,16 +55,25 @@ function isScalar(value: unknown): value is string | boolean | null {
   return typeof value === 'string' || Number.isFinite(value) || typeof value === 'boolean' || value === null;
 }
 
-/** With `isExact`, the value has to come back from JSON as it is. Otherwise it only has to keep its data. */
-function problemIn(value: unknown, depth: number, isExact: boolean): Problem | undefined {
+/**
+ * With `isExact`, the value has to come back from JSON as it is. Otherwise it only has to keep its data. `name` is the
+ * value's key in its parent, or null for a result of toJSON(), which JSON does not convert a second time.
+ */
+function problemIn(
+  value: unknown,
+  depth: number,
+  isExact: boolean,
+  name: string | number | null = '',
+): Problem | undefined {
   if (isScalar(value)) return undefined;
   if (typeof value === 'number') return { path: '', found: String(value) };
   if (typeof value !== 'object') return isExact ? { path: '', found: typeof value } : undefined;
   if (isExact && depth === DEPTH_MAX) return { path: '', found: `a circular reference, or over ${DEPTH_MAX} levels` };
-  if (!isExact && typeof (value as { toJSON?: unknown }).toJSON === 'function') return undefined;
+  if (!isExact && typeof (value as Partial<Convertible>).toJSON === 'function' && name !== null)
+    return problemInConverted(value as Convertible, depth, name);
   if (Array.isArray(value)) {
     for (let i = 0; i < value.length; i++) {
-      const problem = isScalar(value[i]) ? undefined : problemIn(value[i], depth + 1, isExact);
+      const problem = isScalar(value[i]) ? undefined : problemIn(value[i], depth + 1, isExact, i);
       if (problem) return { ...problem, path: `[${i}]${problem.path}` };
     }
     return undefined;
@@ -66,15 +81,25 @@ function problemIn(value: unknown, depth: number, isExact: boolean): Problem | u
   // The comparison is only a shortcut: Object.prototype is a different object inside a test runner's own realm.
   const prototype = Object.getPrototypeOf(value);
   const isInstance = prototype !== Object.prototype && prototype !== null && Object.getPrototypeOf(prototype) !== null;
+  // A member's `meta` is bytes, and programs store members and parts of them. JSON writes the bytes by their indexes.
+  if (isInstance && !isExact && name === 'meta' && value instanceof Uint8Array) return undefined;
   if (isInstance && (isExact || hidesData(value)))
     return { path: '', found: prototype.constructor?.name || 'an instance of a class' };
   for (const key in value) {
     if (isInstance && !Object.hasOwn(value, key)) continue;
     const item = (value as Record<string, unknown>)[key];
-    const problem = item === undefined || isScalar(item) ? undefined : problemIn(item, depth + 1, isExact);
+    const problem = item === undefined || isScalar(item) ? undefined : problemIn(item, depth + 1, isExact, key);
     if (problem) return { ...problem, path: `.${key}${problem.path}` };
   }
   return undefined;
+}
+
+function problemInConverted(value: Convertible, depth: number, name: string | number): Problem | undefined {
+  // A Date and a Buffer are costly to convert, and their results are known.
+  if (value instanceof Date && value.toJSON === Date.prototype.toJSON)
+    return Number.isNaN(value.getTime()) ? { path: '', found: 'Invalid Date' } : undefined;
+  if (value instanceof Uint8Array) return undefined;
+  return problemIn(value.toJSON(String(name)), depth, false, null);
 }
 
 /** True for a built-in object whose data is not in its fields: a Map, a typed array, an Error or a Promise. */

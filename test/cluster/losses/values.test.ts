@@ -25,8 +25,13 @@ it.each([
   [{ error: Object.assign(new Error('why'), { code: 1 }) }, 'value.error: expected a JSON value, got Error'],
   [{ row: Promise.resolve(1) }, 'value.row: expected a JSON value, got Promise'],
   [[Uint8Array.of(1)], 'value[0]: expected a JSON value, got Uint8Array'],
+  [{ meta: new Set([1]) }, 'value.meta: expected a JSON value, got Set'],
+  [{ user: { toJSON: () => ({ s: new Set([1]) }) } }, 'value.user.s: expected a JSON value, got Set'],
+  [[{ toJSON: (key: string) => (key === '0' ? Number.NaN : 1) }], 'value[0]: expected a JSON value, got NaN'],
+  [{ at: new Date('never') }, 'value.at: expected a JSON value, got Invalid Date'],
   [undefined, 'value: expected a JSON value, got undefined'],
-])('JSON would lose %o, so it is refused', (value, message) => {
+])('JSON would lose %o, so it is refused', (value, problem) => {
+  const message = `${problem}. Convert it first to an array, a plain object, a string or null`;
   expect(() => jsonText(value)).toThrow(expect.objectContaining({ code: 'ERR_ARGUMENT_INVALID', message }));
 });
 
@@ -37,6 +42,13 @@ it('what JSON.stringify() keeps is accepted', () => {
     { a: undefined },
     new Date(0),
     withToJson,
+    {
+      a: 1,
+      toJSON(): object {
+        return this;
+      },
+    },
+    [{ toJSON: () => undefined }],
     new Point(),
     new Tagged(),
     Buffer.of(1),
@@ -66,6 +78,16 @@ it('members and leaves refuse a Set wherever they take JSON, and take it as an a
     await call({ roles: [...roles] });
   }
   expect(map.getJson('k')).toEqual({ roles: ['admin'] });
+});
+
+it('members can be stored and published, also as copies', async () => {
+  const a = await startNode('a', { tags: { role: 'web' } });
+  const map = a.map('m');
+  for (const value of [a.self, a.members(), { ...a.self, load: 1 }]) {
+    map.setJson('k', value);
+    expect(map.getJson('k')).toEqual(JSON.parse(JSON.stringify(value)));
+    await a.publishJson('t', value);
+  }
 });
 
 /** Reads a loop that is busy until all 3,000 entries have arrived, and prints how many it gets and has dropped. */
