@@ -24,7 +24,7 @@ import { LiveSettings } from './settings/live-settings.ts';
 import { clusterOptions, readKeys } from './settings/options.ts';
 import type { ReadSettings } from './settings/read.ts';
 import { ShardHealth } from './shard-health.ts';
-import { claimDataFolder } from './system/data-folder.ts';
+import { claimDataFolder, tieToKeys } from './system/data-folder.ts';
 import { Operations } from './system/operations.ts';
 import { answers, checkSocketPath, makeRuntimeFolder, publish, removeStale, socketPath } from './system/places.ts';
 import { SavedFiles } from './system/saved-files.ts';
@@ -135,9 +135,11 @@ export class Agent implements AgentContext {
     try {
       const folder = setup.isDev ? undefined : await claimDataFolder(values, cluster.name);
       const { keysFile } = values;
+      if (folder !== undefined && !isTransient(values)) await agent.#loadMembers(folder);
+      const onKeys = folder === undefined ? undefined : await tieToKeys(values, folder, agent);
       if (keysFile !== undefined)
-        await keepKeys(keysFile, existsSync(keysFile) ? readKeys(values) : [], values.keys ?? [], agent);
-      if (folder !== undefined && !isTransient(values)) await agent.#rememberMembers(folder);
+        await keepKeys(keysFile, existsSync(keysFile) ? readKeys(values) : [], values.keys ?? [], agent, onKeys);
+      agent.#former.keep();
       await agent.#operations.restore(values, folder);
       await agent.#listen(httpOptions(values, undefined, cluster.self.host));
       await agent.#operations.start(values);
@@ -171,13 +173,12 @@ export class Agent implements AgentContext {
   }
 
   /** Throws when the agent has lost its key since a run with other machines, because it would stay alone unnoticed. */
-  async #rememberMembers(folder: string): Promise<void> {
+  async #loadMembers(folder: string): Promise<void> {
     const { keys = [], keysFile } = this.#settings.values;
     const path = join(folder, 'members.json');
     const remote = await this.#former.load(path, this.files);
     if (remote !== undefined && keys.length === 0 && keysFile === undefined)
       throw invalidConfig(`${needsKey(`the last run knew a member at ${remote}`)}. To forget it, delete ${path}`);
-    this.#former.keep();
   }
 
   /**

@@ -7,6 +7,8 @@ import { historyPath, recordKeys, unseenKeys } from './key-history.ts';
 import type { AgentClusterOptions } from './options.ts';
 import type { Settings } from './table.ts';
 
+export type KeyListener = (keys: readonly Uint8Array[]) => Promise<void>;
+
 /** These errors mean that only the operator can change the file, as with a mounted secret. */
 const READ_ONLY = ['EROFS', 'EACCES', 'EPERM', 'EBUSY'];
 
@@ -53,13 +55,15 @@ export async function joinWithNewKeys(
 
 /**
  * Keeps the cluster's keys in a file for the next start. A step of a rotation is confirmed only when it is on disk.
- * `saved` lists the keys that the file has now, and `configured` the keys in the settings, both in base64.
+ * `saved` lists the keys that the file has now, and `configured` the keys in the settings, both in base64. A
+ * cluster has one listener for its keys, so this one passes each change on to the `earlier` one.
  */
 export async function keepKeys(
   path: string,
   saved: readonly string[],
   configured: readonly string[],
   { cluster, files, log }: { readonly cluster: Cluster; readonly files: SavedFiles; readonly log: AgentLog },
+  earlier?: KeyListener,
 ): Promise<void> {
   let keys = saved;
   const file = files.add(path, () => writeAtomically(path, [Buffer.from(`${JSON.stringify(keys, undefined, 2)}\n`)]));
@@ -80,6 +84,7 @@ export async function keepKeys(
     return isSaved;
   };
   await cluster.keys.onChange(async (next) => {
+    await earlier?.(next);
     if (!(await save(next)) && !READ_ONLY.includes(file.problem ?? '')) throw new Error(`keysFile: ${file.problem}`);
   });
   await save(await cluster.keys.list());
