@@ -117,6 +117,12 @@ it('the data stays through a key rotation by restarts', async () => {
   expect(await (await startWith(KEY_B)).read()).toEqual(KEPT);
 });
 
+it('the data stays when a cluster gets its first key', async () => {
+  await (await writeWith('none')).kill();
+  await (await startWith(KEY_A, [...NAMED, '--verify-incoming=false', '--verify-outgoing=false'])).kill();
+  expect(await (await startWith(KEY_A)).read()).toEqual(KEPT);
+});
+
 it.each([false, true])('the data stays through a key rotation at run time, with a keys file: %s', async (hasFile) => {
   const flags = hasFile ? [...NAMED, '--keys-file', join(home, 'keys.json')] : NAMED;
   const agent = await writeWith(KEY_A, flags);

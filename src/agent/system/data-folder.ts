@@ -16,7 +16,7 @@ const KEYS = 'cluster-keys';
 /** The files whose contents the agent passes on to its cluster. */
 const DATA = ['kv.snapshot', 'kv.recent', 'services.json'];
 
-type FolderSettings = Pick<Settings, 'dataDir' | 'name' | 'bind' | 'label'>;
+type FolderSettings = Pick<Settings, 'dataDir' | 'name' | 'bind' | 'label' | 'verifyIncoming'>;
 
 /**
  * Makes the folder for the state of the agent `name`, and returns it. An agent that is named after a random port has
@@ -49,8 +49,9 @@ export async function tieToKeys(
   const base = join(folder, KEYS);
   const path = historyPath(base);
   const first = await cluster.keys.list();
-  // The empty text stands for a cluster without keys.
-  const keys = first.length > 0 ? first.map(base64Of) : [''];
+  const keys = first.map(base64Of);
+  // The empty text stands for a cluster without keys, or one that is getting its first.
+  if (keys.length === 0 || settings.verifyIncoming === false) keys.push('');
   if (unseenKeys(base, keys).length === keys.length) {
     if (DATA.some((name) => existsSync(join(folder, name))))
       throw invalidConfig(
