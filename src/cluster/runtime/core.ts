@@ -83,7 +83,13 @@ export class RuntimeCore {
         this.#namesake.stop();
       },
     });
-    this.#namesake = new Namesake({ clock, commands: this.commands, fail: parts.fail });
+    this.#namesake = new Namesake({
+      clock,
+      commands: this.commands,
+      witness: () =>
+        engine.members().find(({ name, status }) => status === STATUS.alive && name !== engine.config.name)?.address,
+      fail: parts.fail,
+    });
   }
 
   /** True when the name of this node is also that of a process that started later, and so has to end. */

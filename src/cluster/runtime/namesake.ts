@@ -1,5 +1,5 @@
 import type { GossipEvent } from '../../core/protocol/base/types.ts';
-import { formatAddress } from '../../core/util/address.ts';
+import { type Address, formatAddress } from '../../core/util/address.ts';
 import type { Clock } from '../../core/util/clock.ts';
 import { HearsayError } from '../../core/util/errors.ts';
 import type { CommandRunner } from './command-runner.ts';
@@ -8,10 +8,14 @@ import type { CommandRunner } from './command-runner.ts';
 const LOOK_MS = 1000;
 /** The other process counts as gone after this many unanswered pings. */
 const PINGS = 3;
+/** The number of state exchanges that the older process makes after a conflict. */
+const EXCHANGES = 8;
 
 interface NamesakePort {
   readonly clock: Clock;
   readonly commands: Pick<CommandRunner, 'call' | 'joinAddresses'>;
+  /** The address of a living member of another name, if there is one. */
+  witness(): Address | undefined;
   fail(error: HearsayError): void;
 }
 
@@ -28,6 +32,8 @@ export class Namesake {
   isOlder = false;
   readonly #port: NamesakePort;
   #cancel: (() => void) | undefined;
+  /** The other members do not pass on a second address of a name, so the younger process may not know of this one. */
+  #uninformed: Address | undefined;
   #isStopped = false;
 
   constructor(port: NamesakePort) {
@@ -51,14 +57,26 @@ export class Namesake {
       );
     this.isOlder = !isYounger;
     if (isYounger) ping(PINGS);
-    // The other members do not pass on a second address of a name, so the younger process may not know of this one.
-    // A repeated conflict must not put off the exchange that is already due.
-    else if (!wasOlder || !this.#cancel) this.#later(() => commands.joinAddresses([other]));
+    else {
+      this.#uninformed = other;
+      // A repeated conflict must not put off the exchange that is already due.
+      if (!wasOlder || !this.#cancel) this.#exchange(EXCHANGES);
+    }
   }
 
   stop(): void {
     this.#isStopped = true;
     this.#cancel?.();
+  }
+
+  /** Tells the younger process of this one, and then asks for the news of its end, which no gossip brings here. */
+  #exchange(left: number): void {
+    this.#later(() => {
+      const address = this.#uninformed ?? this.#port.witness();
+      this.#uninformed = undefined;
+      if (address) void this.#port.commands.joinAddresses([address]);
+      if (left > 1) this.#exchange(left - 1);
+    });
   }
 
   #later(run: () => unknown): void {
