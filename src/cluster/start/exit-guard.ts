@@ -4,6 +4,7 @@
 import type { Cluster as NodeCluster, Worker } from 'node:cluster';
 import nodeModule from 'node:module';
 import { constants } from 'node:os';
+import { inspect } from 'node:util';
 import { rethrow } from '../../core/util/error-helpers.ts';
 import { atNextTurn } from '../bridge/system-clock.ts';
 import { finishWrites } from './last-writes.ts';
@@ -94,7 +95,7 @@ class ExitGuard {
         if (this.#stage !== 'handing over') return;
         this.retire();
         if (cause !== 'uncaughtException') dieOf(cause);
-        console.error(error);
+        process.stderr.write(`${inspect(error)}\n`);
         process.exitCode = 1;
       });
       void this.handOver().then(() => {

@@ -14,6 +14,7 @@ const FIX = 'Convert it first to an array, a plain object, a string or null';
 
 interface Convertible {
   toJSON(key: string): unknown;
+  getTime?(): number;
 }
 
 interface Problem {
@@ -95,9 +96,9 @@ function problemIn(
 }
 
 function problemInConverted(value: Convertible, depth: number, name: string | number): Problem | undefined {
-  // A Date and a Buffer are costly to convert, and their results are known.
-  if (value instanceof Date && value.toJSON === Date.prototype.toJSON)
-    return Number.isNaN(value.getTime()) ? { path: '', found: 'Invalid Date' } : undefined;
+  // A date and a Buffer are costly to convert, and their results are known.
+  if (typeof value.getTime === 'function')
+    return Number.isNaN(value.getTime()) ? { path: '', found: String(value) } : undefined;
   if (value instanceof Uint8Array) return undefined;
   return problemIn(value.toJSON(String(name)), depth, false, null);
 }
