@@ -110,6 +110,17 @@ export const FRAMEWORK_ROWS: Row[] = [
     expected: clean('entry', 'row', 'pool ended'),
   },
   {
+    name: 'Fastify: closed by a function before `cluster`, its hook still gets a job done here',
+    program: `
+      const queue = (await import('hearsay/jobs')).jobs(cluster, 'q');
+      queue.work(() => 'done');
+      const app = (await load('fastify')).default().addHook('onClose', async () => log(await queue.submit(0)));
+      await app.listen({ host: '${host}', port: 0 });
+      cluster.shutdownOnSignals({ close: [() => app.close(), cluster] });`,
+    observe: (scene) => scene.ending(),
+    expected: clean('done'),
+  },
+  {
     name: 'Fastify: with its server listed first, the request that follows a streamed response is answered',
     program: `
       const app = (await load('fastify')).default().addHook('onClose', async () => pool.end());
