@@ -33,7 +33,7 @@ export class Entry {
   readonly name: string;
   readonly closable: Closable;
   readonly isWorker: boolean;
-  readonly #kind: Kind;
+  readonly kind: Kind;
   readonly #servers: ServerConnections[];
   readonly #clients: WebSocketClients | undefined;
   #stage: 'serving' | 'draining' | 'closing' = 'serving';
@@ -45,13 +45,13 @@ export class Entry {
     this.name = `close[${index}]`;
     this.closable = closable;
     this.isWorker = isWorker;
-    this.#kind = kindOf(closable, connections?.server);
+    this.kind = kindOf(closable, connections?.server);
     this.#servers = connections ? [connections] : [];
     this.#clients = clients;
   }
 
   get isServer(): boolean {
-    return this.#kind !== 'plain';
+    return this.kind !== 'plain';
   }
 
   /** Stops accepting, and resolves when the connections have ended. Whatever else the entry closes waits for close(). */
@@ -67,7 +67,7 @@ export class Entry {
         if (isDue || !this.#isCloseDue(elapsedMs, isCalm, limits, port)) return;
         isDue = true;
         // A wrapper may end its pools at once. The other kinds wait for their server's 'close', which is held back.
-        void (this.#kind === 'wrapper' ? port.finishWork().then(() => this.#beginClose()) : this.#beginClose());
+        void (this.kind === 'wrapper' ? port.finishWork().then(() => this.#beginClose()) : this.#beginClose());
       },
     };
     if (this.#clients) return this.#clients.drain(options, this.#beginClose());
@@ -100,14 +100,14 @@ export class Entry {
   /** Whether the entry's close() must begin although connections remain, because it may have to end them itself. */
   #isCloseDue(elapsedMs: number, isCalm: boolean, limits: DrainLimits, port: DrainPort): boolean {
     // Fastify's `preClose` hooks answer long polls, so its close() cannot wait for the requests.
-    if (this.#kind === 'server' || this.#kind === 'fastify') return isCalm;
+    if (this.kind === 'server' || this.kind === 'fastify') return isCalm;
     // A wrapper's pools may still be in use: by a later server, or by event streams, which have all of `timeoutMs`.
     const awaitsStreams = !port.isLastServer || limits.eventStreamMs === Number.POSITIVE_INFINITY;
-    if (this.#kind === 'wrapper' && awaitsStreams && !this.#servers.some((one) => one.hasResponses)) return false;
+    if (this.kind === 'wrapper' && awaitsStreams && !this.#servers.some((one) => one.hasResponses)) return false;
     // Requests that are still running this late may be long polls.
     if (this.#servers.some((one) => one.hasRequests))
       return elapsedMs >= limits.requestMs && (elapsedMs >= limits.shardsMs || !port.hasShards());
-    return this.#kind === 'socket.io' ? isCalm : elapsedMs >= limits.webSocketMs - PARTING_MS;
+    return this.kind === 'socket.io' ? isCalm : elapsedMs >= limits.webSocketMs - PARTING_MS;
   }
 
   /** Calls the entry's own close(), once. It never rejects: close() above reports the failure. */

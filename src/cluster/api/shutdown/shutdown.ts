@@ -67,9 +67,10 @@ export async function shutDown(node: EndingNode, plan: ShutdownPlan): Promise<vo
   await Promise.all(waits.map((wait) => wait?.catch(onError)));
 
   void workers.retire();
-  const beforeCluster = entries.splice(entries.findLastIndex(({ isServer }) => isServer) + 1);
+  // A framework's close() may end a pool that the work still needs, so the entries up to `cluster` overtake it.
+  const hasFramework = entries.some(({ kind }) => kind === 'fastify' || kind === 'wrapper');
+  const beforeCluster = hasFramework ? entries.splice(entries.findLastIndex(({ isServer }) => isServer) + 1) : [];
   const servers = await closer.drainAll(entries);
-  // These come before the servers' own close(), which may end a pool that the work still needs.
   await closer.closeAll(beforeCluster);
   await finishWork();
   await closer.closeAll(servers);
