@@ -1,7 +1,7 @@
 // What setJson(), publishJson() and send() cost in this build and in another, by default the last release:
 //   node --import ./scripts/typescript.mjs bench/release/main.ts [FOLDER OF THE OTHER BUILD]
 // Each figure is the median of several rounds, in which the builds take turns. CPU time is that of both processes.
-import { type ChildProcess, fork } from 'node:child_process';
+import { type ChildProcess, execFileSync, fork } from 'node:child_process';
 import { once } from 'node:events';
 import { buildBase, ROOT } from '../../scripts/release/build.ts';
 import { sized } from '../size.ts';
@@ -23,6 +23,8 @@ async function ask<T>(child: ChildProcess, order: Order): Promise<T> {
 }
 
 async function startPair(root: string): Promise<readonly [ChildProcess, ChildProcess]> {
+  // The build of a commit has no addon, and both sides must use the same backend.
+  execFileSync('make', ['native'], { cwd: root, stdio: ['ignore', 'ignore', 'inherit'] });
   const start = (): ChildProcess => fork(new URL('member.ts', import.meta.url), [root]);
   const [sender, receiver] = [start(), start()];
   await Promise.all([once(sender, 'message'), once(receiver, 'message')]);
