@@ -81,8 +81,8 @@ export class EventBuffer<T> implements AsyncIterableIterator<T> {
   #hasWarned = false;
 
   /**
-   * @internal `bytesOf` returns the size of an entry's data, which counts towards `capacityBytes`. An empty buffer accepts an entry
-   * of any size.
+   * @internal `bytesOf` returns the size of an entry's data, which counts towards `capacityBytes`. An empty buffer
+   * accepts an entry of any size.
    */
   constructor(
     capacity: number,

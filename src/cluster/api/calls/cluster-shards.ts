@@ -224,15 +224,17 @@ export class ClusterShards {
     if (gain && group.host) throw invalidArgument(`gain: this member is a host of ${JSON.stringify(name)} already`);
     if (gain) {
       const isStateless = count === SINGLETON && !lose;
+      const isCounted = isStateless && quorum === undefined;
       const host = group.becomeHost({
         count,
-        quorum: quorum ?? (isStateless ? 'half' : 1),
+        quorum: isCounted ? 'half' : (quorum ?? 1),
         takeoverMs,
         minUptimeMs,
         callbacks: { ...callbacks, isJob: isStateless && !answer } as Callbacks,
       });
-      const watched = lose ? this.#stateful : isStateless && quorum === undefined ? this.#counted : undefined;
-      if (watched?.push(host)) this.#forgetExit ??= this.beforeExit?.(() => this.#handOverState());
+      if (lose) this.#stateful.push(host);
+      if (isCounted) this.#counted.push(host);
+      if (lose || isCounted) this.#forgetExit ??= this.beforeExit?.(() => this.#handOverState());
     }
     const opened = known ?? (count === SINGLETON ? new Singleton(group) : new Shards(group, count));
     this.#opened.set(name, opened);
