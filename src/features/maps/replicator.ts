@@ -646,7 +646,7 @@ export class Replicator {
 
   /** Sends the writes that wait for their turn, because the node is about to end. */
   sendLast(nowMs: number): void {
-    for (const { replica } of this.#touchAll()) if (replica.spreader.waiting > 0) replica.spreader.sendLast(nowMs);
+    for (const { replica } of this.#touchAll()) replica.sendLast(nowMs);
   }
 
   /** Ends everything that is running. Maps can still be read. */

@@ -8,6 +8,7 @@ const EXIT = 'process.exit();';
 const STOP = 'await cluster.stop();';
 const SMALL = `for (let i = 0; i < 5; i++) map.setJson('k' + i, { i });`;
 const BURST = `for (let i = 0; i < 2000; i++) map.setJson('k' + i, { i });`;
+const FLOOD = `for (let i = 0; i < 6000; i++) map.set('k' + i, 'x'.repeat(200));`;
 const LARGE = `map.setJson('k', 'x'.repeat(30_000));`;
 
 async function expectWrites(options, writes: string, count: number, end: string): Promise<void> {
@@ -29,6 +30,9 @@ it.each([
   ['an inline engine, in a burst', STOP, { thread: 'inline' }, BURST, 2000],
   ['a member without the addon', EXIT, { backend: 'js' }, SMALL, 5],
   ['a burst', EXIT, {}, BURST, 2000],
+  ['a burst beyond the window', EXIT, {}, FLOOD, 6000],
+  ['a burst beyond the window', STOP, {}, FLOOD, 6000],
+  ['a burst that is under way', EXIT, {}, `${FLOOD} await new Promise(setImmediate);`, 6000],
   ['a large value', EXIT, {}, LARGE, 1],
   ['a large value', STOP, {}, LARGE, 1],
   ['a burst, with gossip', EXIT, { profile: 'lan' }, BURST, 2000],

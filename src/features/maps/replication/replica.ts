@@ -30,7 +30,7 @@ import type { PushWindow } from './push/push-window.ts';
 import { RecordRequests } from './push/record-requests.ts';
 import { readRumors } from './push/rumors.ts';
 import type { SendBudget } from './push/send-budget.ts';
-import { Spreader, type SpreaderOptions } from './push/spreader.ts';
+import { LAST_COPIES, Spreader, type SpreaderOptions } from './push/spreader.ts';
 import { newReplicaStats } from './replica-stats.ts';
 import { Restoration } from './restoration.ts';
 import { TombstoneCollector } from './tombstone-collector.ts';
@@ -536,6 +536,12 @@ export class Replica {
     return this.store.wallMs - (nowMs - this.#history.sinceMs);
   }
 
+  /** For a node that ends without a handover. It gets no further result, so the pushes cannot wait for their window. */
+  sendLast(nowMs: number): void {
+    if (this.spreader.waiting > 0) this.spreader.sendLast(nowMs);
+    this.spreader.pushes.drain(LAST_COPIES, (to, body) => this.#sendPush(to, body));
+  }
+
   close(nowMs: number): void {
     this.#exchanges.close(nowMs);
     this.spreader.pushes.keep(() => false);
@@ -690,11 +696,14 @@ export class Replica {
         sent(isWritten);
       };
       const needsResult = this.#pushWindow.needsResult(to, body.length);
-      // An engine passes RECORDS on only for a map whose checksum its heartbeats carry.
-      const kind = this.spreader.isRepaired ? RECORDS : BODY.rumors;
-      this.#say(to, kind, body, true, needsResult ? (_, isWritten) => finish(isWritten) : undefined, true);
+      this.#sendPush(to, body, needsResult ? (_, isWritten) => finish(isWritten) : undefined);
       if (!needsResult) finish(true);
     });
+  }
+
+  #sendPush(to: string, body: Uint8Array, sent?: Sent): void {
+    // An engine passes RECORDS on only for a map whose checksum its heartbeats carry.
+    this.#say(to, this.spreader.isRepaired ? RECORDS : BODY.rumors, body, true, sent, true);
   }
 
   #sayAnyLength(to: string, kind: number, body: Uint8Array): void {

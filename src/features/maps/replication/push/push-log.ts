@@ -70,6 +70,12 @@ export class PushLog {
     this.#trim();
   }
 
+  /** Passes all that the `count` most advanced receivers still lack to `send`, without waiting for room. */
+  drain(count: number, send: (peer: string, body: Uint8Array) => void): void {
+    for (const [peer] of [...this.#positions].sort(([, a], [, b]) => b - a).slice(0, count))
+      while (this.#positions.has(peer)) send(peer, this.#next(peer));
+  }
+
   /** Forgets the receivers that are gone. */
   keep(isPeer: (name: string) => boolean): void {
     for (const peer of this.#positions.keys()) if (!isPeer(peer)) this.#positions.delete(peer);

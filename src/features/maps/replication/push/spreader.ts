@@ -37,8 +37,8 @@ const BURST_RECORDS = 128;
 const BURST_TIMES = 3;
 /** How many times a new record is sent to each other zone, to a different member each time. */
 const REMOTE_COPIES = 2;
-/** In a large cluster, this many members get the last writes of a node over TCP. They spread from there. */
-const LAST_COPIES = 3;
+/** At least this many members get all last writes of a node over TCP. They spread from there. */
+export const LAST_COPIES = 3;
 /** How long a new record gets to spread in the other zones before we compare the map with them, ms. */
 const REMOTE_MS = 600;
 /** A record that was written this long before we opened the map is left to the members that had it open, ms. */
