@@ -1,4 +1,4 @@
-# First way to build the addon (through cmake-js, see scripts/build-native.mjs). binding.gyp is the second.
+# First way to build the addon (through cmake-js, see scripts/build/native.mjs). binding.gyp is the second.
 # This file must lie beside the package.json with binary.napi_versions: only then does cmake-js take the headers from the
 # node-api-headers package instead of downloading those of the running Node.
 cmake_minimum_required(VERSION 3.15)

@@ -11,7 +11,7 @@ SEEDS ?= 200
 MINUTES ?= 10
 TAGS ?= !long
 # Prints the slowest tests, failures and a summary; in a terminal also a dot for each test.
-VITEST = $(NODE_TS) node_modules/vitest/vitest.mjs run --reporter=./scripts/slowest-tests.ts --reporter=$$([ -t 2 ] && echo dot || echo minimal)
+VITEST = $(NODE_TS) node_modules/vitest/vitest.mjs run --reporter=./scripts/checks/slowest-tests.ts --reporter=$$([ -t 2 ] && echo dot || echo minimal)
 INSTALLED := node_modules/.hearsay-installed
 # Node 20 needs a loader to run TypeScript.
 NODE_TS := node --import ./scripts/typescript.mjs
@@ -93,18 +93,18 @@ test-system:
 	@$(VITEST) --project='!pure' --tags-filter='$(TAGS)'
 
 check: $(INSTALLED) ## Types, lint and format, TypeScript and C++
-	@node scripts/check.mjs
+	@node scripts/checks/lint.mjs
 
 format: $(INSTALLED) ## Rewrite the sources in the agreed format, apply safe lint fixes
-	@node scripts/check.mjs --fix
+	@node scripts/checks/lint.mjs --fix
 
 build: $(INSTALLED) native ## Build dist/ (what npm publishes), modules/ (for tests and benchmarks) and the addon
-	@node scripts/build.mjs
+	@node scripts/build/main.mjs
 
 ##@ More tests
 
 interop: build ## Run against real peers: serf agents and a Go program on memberlist
-	@node scripts/interop.mjs $(ARGS)
+	@node scripts/interop/main.mjs $(ARGS)
 
 chaos: build ## Real processes in network namespaces under restarts, partitions, loss and NAT (ARGS="--help")
 	@$(NODE_TS) scripts/chaos/main.ts $(ARGS)
@@ -128,22 +128,22 @@ sim-mixed: $(INSTALLED) ## Run simulated clusters in which a third of the proces
 	@$(NODE_TS) scripts/sim/mixed.ts '$(BASE)' --seeds $(SEEDS) $(ARGS)
 
 kv-soak: build ## Three real agents with a full KV store, under writes, deletions and restarts (10 minutes; ARGS="--minutes 1")
-	@$(NODE_TS) scripts/kv-soak.ts $(ARGS)
+	@$(NODE_TS) scripts/chaos/kv-soak.ts $(ARGS)
 
 sim-bugs: build ## Plant bugs in the engine one at a time, and find each by simulation
-	@node scripts/plant-bugs.mjs $(ARGS)
+	@node scripts/sim/plant-bugs.mjs $(ARGS)
 
 fuzz: build ## Ten million seeded mutations of packets and streams
-	@node scripts/fuzz.mjs $(ARGS)
+	@node scripts/fuzz/main.mjs $(ARGS)
 
 fuzz-long: build ## The long run of both fuzzers: a hundred million inputs, in rounds; goes on where it was stopped
-	@$(NODE_TS) scripts/fuzz-long.ts $(ARGS)
+	@$(NODE_TS) scripts/fuzz/long.ts $(ARGS)
 
 fuzz-native: $(INSTALLED) ## Fuzz the C++ kernels under ASan and UBSan, a minute each (clang, else g++)
-	@node scripts/fuzz-native.mjs $(ARGS)
+	@node scripts/fuzz/native.mjs $(ARGS)
 
 sanitizers: build ## Run the tests of the whole addon under ASan and UBSan (2 minutes; Linux with g++)
-	@$(NODE_TS) scripts/sanitizers.ts $(ARGS)
+	@$(NODE_TS) scripts/checks/sanitizers.ts $(ARGS)
 
 attack: build ## Attack a working cluster: what each attacker spends, what the cluster pays (ARGS="--help")
 	@node bench/attack/main.mjs $(ARGS)
@@ -155,7 +155,7 @@ smoke: build ## Short runs of what the tests leave out: some kinds of trial, mix
 	@for kind in --maps --zones --cuts --changes --detector --messages --chaos; do node dist/cli/main.js sim-swarm --seeds 2 --threads 1 --quiet $$kind; done
 	@if git cat-file -e d7fbcc63 2>/dev/null; then $(NODE_TS) scripts/sim/mixed.ts d7fbcc63 --seeds 1 --only maps,shards; \
 	else echo 'SKIPPED the mixed trials: d7fbcc63 is not in the history here'; fi
-	@node scripts/fuzz.mjs --count 100000 --seed 1
+	@node scripts/fuzz/main.mjs --count 100000 --seed 1
 
 coverage: build ## Report in coverage/ which lines of src/ the tests run in their own process (ARGS picks tests)
 	@$(VITEST) --coverage $(ARGS)
@@ -163,10 +163,10 @@ coverage: build ## Report in coverage/ which lines of src/ the tests run in thei
 test-all-nodes: build ## Run the tests on Node 20, 22 and 24 (ARGS="--only 22")
 	@args=" $${ARGS:-}"; majors='20 22 24'; failed=0; only=' --only ([0-9]+)'; \
 	if [[ $$args =~ $$only ]]; then majors=$${BASH_REMATCH[1]}; args=$${args/"$${BASH_REMATCH[0]}"}; fi; \
-	for major in $$majors; do eval scripts/on-node.sh $$major node_modules/.bin/vitest run "$$args" || failed=1; done; exit $$failed
+	for major in $$majors; do eval scripts/checks/on-node.sh $$major node_modules/.bin/vitest run "$$args" || failed=1; done; exit $$failed
 
 test-arm: $(INSTALLED) ## Run the kernels' tests with the prebuilt arm64 addon, emulated (Debian on x64)
-	@node scripts/test-arm64.mjs
+	@node scripts/platforms/test-arm64.mjs
 
 ##@ Measurements
 
@@ -183,7 +183,7 @@ jobs: build out/pubsub/package.json ## Jobs beside a queue group of NATS (3 minu
 	@NODE_OPTIONS=--expose-gc $(NODE_TS) bench/jobs/main.ts $(ARGS)
 
 socket-io: build ## The Socket.IO adapter beside that for Redis (5 minutes; needs redis-server)
-	@node scripts/interop.mjs --prepare adapters
+	@node scripts/interop/main.mjs --prepare adapters
 	@$(NODE_TS) bench/socket-io.ts $(ARGS)
 
 isolation: build ## What a slow, blocked or unreachable receiver does to the others (4 minutes; needs network namespaces)
@@ -193,15 +193,15 @@ out/pubsub/package.json: bench/pubsub/clients.json
 	@mkdir -p $(@D) && cp $< $@ && npm install --prefix $(@D) --no-audit --no-fund --loglevel=error || (rm $@; false)
 
 actors: build ## Durable actors beside plain UPDATEs, and a million keys (2 minutes; installs PostgreSQL)
-	@node scripts/interop.mjs --prepare postgres
+	@node scripts/interop/main.mjs --prepare postgres
 	@NODE_OPTIONS=--expose-gc $(NODE_TS) bench/actors.ts $(ARGS)
 
 alarms: build ## The lateness of alarms on PostgreSQL: single, 10,000 at once, after a crash or a switchover (3 minutes)
-	@node scripts/interop.mjs --prepare postgres
+	@node scripts/interop/main.mjs --prepare postgres
 	@NODE_OPTIONS=--expose-gc $(NODE_TS) bench/alarms.ts $(ARGS)
 
 discovery-speed: build ## The agent beside Consul with 10,000 instances, and registry.fetch beside fetch (3 minutes; installs Consul)
-	@node scripts/interop.mjs --prepare ecosystem
+	@node scripts/interop/main.mjs --prepare ecosystem
 	@$(NODE_TS) bench/discovery/main.ts $(ARGS)
 
 watchers: build ## An agent with 2,000 blocking queries under unrelated writes: CPU time, DNS latency (3 minutes; ARGS=--data-dir)
@@ -258,24 +258,24 @@ reference: build ## Write docs/reference from the published types (ARGS=--check 
 	@$(NODE_TS) scripts/reference/main.ts $(ARGS)
 
 diagrams: build ## Draw all pictures of docs/diagrams from the numbers in docs/data and from the sources
-	@node scripts/diagrams.mjs $(ARGS)
+	@node scripts/diagrams/main.mjs $(ARGS)
 	@$(if $(ARGS),,$(NODE_TS) scripts/diagrams/performance.ts)
 
 native: $(INSTALLED) ## Build the addon: cmake-js, else node-gyp, else the TypeScript twins serve
-	@node scripts/build-native.mjs $(NATIVE_ARGS)
+	@node scripts/build/native.mjs $(NATIVE_ARGS)
 
 prebuilds: $(INSTALLED) ## Cross-compile the addon for every platform that the package serves (installs a compiler below out/)
-	@node scripts/prebuilds.mjs $(ARGS)
+	@node scripts/package/prebuilds.mjs $(ARGS)
 
 platforms: build ## The packed package on Windows under Wine and on arm64 under qemu-user (Debian on x64; 10 minutes)
-	@node scripts/prebuilds.mjs win32-x64 linux-arm64-glibc linux-x64-glibc
-	@CI=true node scripts/interop.mjs platforms
+	@node scripts/package/prebuilds.mjs win32-x64 linux-arm64-glibc linux-x64-glibc
+	@CI=true node scripts/interop/main.mjs platforms
 
 release-check: ## What a release must pass beside .ci/run. A second run resumes (ARGS=--list)
 	@scripts/checks/run.sh release $(ARGS)
 
 record-release: $(INSTALLED) ## Record the stored files of a released commit in test/released (COMMIT=hash; installs PostgreSQL)
-	@node scripts/interop.mjs --prepare postgres
+	@node scripts/interop/main.mjs --prepare postgres
 	@$(NODE_TS) scripts/release/record.ts $(COMMIT)
 
 clean: ## Remove everything that was built (node_modules stays)

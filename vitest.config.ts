@@ -1,7 +1,7 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { configDefaults, defineConfig } from 'vitest/config';
-import { PURE_FOLDERS } from './scripts/test-folders.ts';
+import { PURE_FOLDERS } from './scripts/checks/test-folders.ts';
 
 const PURE = `test/{${PURE_FOLDERS.join(',')}}/**/*.test.ts`;
 /** Real peers: `make interop`. */

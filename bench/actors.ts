@@ -4,8 +4,8 @@ import { createRequire } from 'node:module';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Cluster } from 'hearsay';
 import { type Actors, actors, type PostgresPool, postgresStore } from 'hearsay/actors';
-import { methodLine, writeBetween } from '../scripts/markers.mjs';
-import { startPostgres } from '../scripts/postgres.ts';
+import { methodLine, writeBetween } from '../scripts/docs/markers.mjs';
+import { startPostgres } from '../scripts/helpers/postgres.ts';
 import { sized } from './size.ts';
 import { median } from './statistics.ts';
 

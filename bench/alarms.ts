@@ -13,10 +13,10 @@ import {
   type PostgresPool,
   postgresStore,
 } from 'hearsay/actors';
-import { pageOf } from '../scripts/figure-pages.ts';
-import { methodLine, writeBetween } from '../scripts/markers.mjs';
-import { type PostgresServer, startPostgres } from '../scripts/postgres.ts';
-import { startProxy } from '../scripts/postgres-proxy.ts';
+import { pageOf } from '../scripts/docs/figure-pages.ts';
+import { methodLine, writeBetween } from '../scripts/docs/markers.mjs';
+import { type PostgresServer, startPostgres } from '../scripts/helpers/postgres.ts';
+import { startProxy } from '../scripts/helpers/postgres-proxy.ts';
 import { sized } from './size.ts';
 import { median } from './statistics.ts';
 

@@ -1,6 +1,6 @@
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { build } from 'esbuild';
-import { keptConstants } from '../scripts/constants.mjs';
+import { keptConstants } from '../scripts/build/constants.mjs';
 
 const root = fileURLToPath(new URL('..', import.meta.url));
 

@@ -1,5 +1,5 @@
 import { availableParallelism, cpus, loadavg } from 'node:os';
-import { commit } from '../scripts/markers.mjs';
+import { commit } from '../scripts/docs/markers.mjs';
 import { nanos, showRatio } from '../src/lab/bench/format.ts';
 import type { CaseResult, Timing } from '../src/lab/bench/harness.ts';
 

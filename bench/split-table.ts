@@ -1,6 +1,6 @@
 // Writes a long table in two parts: what users compare into docs/performance.md, and the details into
 // docs/internals/figures.md, between the markers `NAME-details`. Both keep the heading and the note on the method.
-import { writeBetween } from '../scripts/markers.mjs';
+import { writeBetween } from '../scripts/docs/markers.mjs';
 
 /** `isDetail` gets the first cell of each row. */
 export function writeByRows(name: string, table: readonly string[], isDetail: (title: string) => boolean): void {

@@ -13,7 +13,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { Command } from 'commander';
 import { decode, encode } from 'dns-packet';
-import { freePort } from '../scripts/programs.mjs';
+import { freePort } from '../scripts/helpers/programs.mjs';
 import { integer } from '../src/cli/options.ts';
 import { cpuUsOf } from './cpu-time.ts';
 import { median, quantile } from './statistics.ts';

@@ -1,4 +1,4 @@
-// The only source file of the addon that is compiled. CMakeLists.txt, binding.gyp and scripts/prebuilds.mjs compile it
+// The only source file of the addon that is compiled. CMakeLists.txt, binding.gyp and scripts/package/prebuilds.mjs compile it
 // with the options in native/flags.txt.
 //
 // Each worker thread loads the addon again. Each load gets its own Addon object and AddonData, and nothing is static.

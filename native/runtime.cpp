@@ -1,9 +1,9 @@
 // Defines the few functions of the C++ library that the addon calls. Only prebuilt binaries use this file
-// (scripts/prebuilds.mjs).
+// (scripts/package/prebuilds.mjs).
 //
 // A prebuilt addon must not need a C++ library, because systems have different ones, or none. Linking a
 // static one takes minutes per platform and doubles the size of the file. Everything else that the addon uses
-// is in headers. If the addon starts to call another function, scripts/prebuilds.mjs fails and names it:
+// is in headers. If the addon starts to call another function, scripts/package/prebuilds.mjs fails and names it:
 // define the function here, or avoid it.
 #include <cstddef>
 #include <cstdlib>

@@ -6,7 +6,7 @@ import { Keyring } from '../../modules/core/wire/keyring.js';
 import { PacketEnvelope } from '../../modules/core/wire/packet.js';
 import { StreamEnvelope } from '../../modules/core/wire/stream.js';
 import { systemNonces } from '../../modules/core/wire/crypto.js';
-import { options, serve } from '../../scripts/process.mjs';
+import { options, serve } from '../../scripts/helpers/process.mjs';
 
 class Attacker {
   spent = { packets: 0, bytes: 0, connections: 0, packetsHeard: 0, bytesHeard: 0 };

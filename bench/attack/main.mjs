@@ -4,9 +4,9 @@
 // machine miss its targets.
 import { setPriority } from 'node:os';
 import { parseArgs } from 'node:util';
-import { methodLine } from '../../scripts/markers.mjs';
+import { methodLine } from '../../scripts/docs/markers.mjs';
 import { missed, table } from './judge.mjs';
-import { endAll, startProcess } from '../../scripts/process.mjs';
+import { endAll, startProcess } from '../../scripts/helpers/process.mjs';
 import { WorkingCluster } from './work.mjs';
 
 /**

@@ -1,7 +1,7 @@
 // A working cluster: members write into a replicated map, and guests join, crash and are found dead, again
 // and again.
 import { setTimeout as pause } from 'node:timers/promises';
-import { startProcess } from '../../scripts/process.mjs';
+import { startProcess } from '../../scripts/helpers/process.mjs';
 
 /** Measures how long the engine's thread of a member stands still. */
 const LOOP_DELAY = new URL('../cluster/loop-delay.mjs', import.meta.url).href;

@@ -2,7 +2,7 @@
 // docs/performance.md.
 import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';
-import { methodLine, writeBetween } from '../../scripts/markers.mjs';
+import { methodLine, writeBetween } from '../../scripts/docs/markers.mjs';
 import { sized } from '../size.ts';
 import { median } from '../statistics.ts';
 import { CONTENDERS } from './contenders.ts';

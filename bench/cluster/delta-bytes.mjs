@@ -17,7 +17,7 @@ import { parseArgs } from 'node:util';
 import { Simulation } from '../../dist/esm/sim.js';
 import { Prng } from '../../modules/core/util/prng.js';
 import { encodeNodeState, encodePushPullHeader } from '../../modules/core/wire/messages.js';
-import { commit } from '../../scripts/markers.mjs';
+import { commit } from '../../scripts/docs/markers.mjs';
 
 const { values } = parseArgs({ options: { write: { type: 'boolean', default: false }, json: { type: 'string' } } });
 const root = fileURLToPath(new URL('../..', import.meta.url));

@@ -24,7 +24,7 @@ import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { BroadcastChannel } from 'node:worker_threads';
 import { CHANNEL, LoopMonitor } from './loop-delay.mjs';
-import { commit } from '../../scripts/markers.mjs';
+import { commit } from '../../scripts/docs/markers.mjs';
 
 const { values } = parseArgs({
   options: {

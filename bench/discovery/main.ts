@@ -7,7 +7,7 @@ import type { AddressInfo } from 'node:net';
 import { resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { Command, Option } from 'commander';
-import { methodLine } from '../../scripts/markers.mjs';
+import { methodLine } from '../../scripts/docs/markers.mjs';
 import { children } from '../servers.ts';
 import { sized } from '../size.ts';
 import { writeByRows } from '../split-table.ts';
@@ -17,7 +17,7 @@ import { ROWS } from './rows.ts';
 import { consul, hearsay, Side } from './sides.ts';
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
-/** scripts/interop.mjs installs it from conda-forge. */
+/** scripts/interop/main.mjs installs it from conda-forge. */
 const CONSUL = `${ROOT}out/interop/hashicorp/bin/consul`;
 const ROUNDS = sized(3, 1);
 const REST_MS = sized(1000, 50);

@@ -3,8 +3,8 @@
 //   make changes ARGS="--members 1000"      --write puts the result into docs/internals/figures.md
 
 import { Command } from 'commander';
-import { pageOf } from '../../scripts/figure-pages.ts';
-import { originLine, writeBetween } from '../../scripts/markers.mjs';
+import { pageOf } from '../../scripts/docs/figure-pages.ts';
+import { originLine, writeBetween } from '../../scripts/docs/markers.mjs';
 import { integer } from '../../src/cli/options.ts';
 import { type ChangeReport, runChangeTrial } from '../../src/lab/sim/trial/change-trial.ts';
 

@@ -7,7 +7,7 @@
 import { execFileSync, spawnSync } from 'node:child_process';
 import { resolve } from 'node:path';
 import { parseArgs } from 'node:util';
-import { methodLine, writeBetween } from '../../scripts/markers.mjs';
+import { methodLine, writeBetween } from '../../scripts/docs/markers.mjs';
 import { type LoadTestReport, problemOf } from '../../src/lab/loadtest/report.ts';
 import { median } from '../statistics.ts';
 

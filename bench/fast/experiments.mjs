@@ -12,7 +12,7 @@ import { writeFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { flipFlop, lossAt, Simulation } from '../../dist/esm/sim.js';
-import { methodLine } from '../../scripts/markers.mjs';
+import { methodLine } from '../../scripts/docs/markers.mjs';
 
 const { values } = parseArgs({
   options: {

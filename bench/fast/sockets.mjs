@@ -13,7 +13,7 @@ import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { declarationPlot, tracePlot } from '../../modules/lab/loadtest/html.js';
 import { escapeHtml, HEIGHT, WIDTH } from '../../modules/lab/loadtest/plot.js';
-import { commit, methodLine } from '../../scripts/markers.mjs';
+import { commit, methodLine } from '../../scripts/docs/markers.mjs';
 import { packetFloorUs } from './packet-floor.mjs';
 
 /** The difficult scenarios, which `scale` runs with every size. */

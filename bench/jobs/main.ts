@@ -3,8 +3,8 @@
 import assert from 'node:assert/strict';
 import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';
-import { methodLine, writeBetween } from '../../scripts/markers.mjs';
-import { freePort } from '../../scripts/programs.mjs';
+import { methodLine, writeBetween } from '../../scripts/docs/markers.mjs';
+import { freePort } from '../../scripts/helpers/programs.mjs';
 import { Prng } from '../../src/core/util/prng.ts';
 import { cpuUsOf } from '../cpu-time.ts';
 import { children, startServer } from '../servers.ts';

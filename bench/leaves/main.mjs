@@ -4,7 +4,7 @@
 //
 // Exit code 1 when a figure is beyond its limit. The large run needs 8 GB and some minutes.
 import { parseArgs } from 'node:util';
-import { methodLine } from '../../scripts/markers.mjs';
+import { methodLine } from '../../scripts/docs/markers.mjs';
 import { measureRest } from './rest.mjs';
 import { simulate } from './simulated.mjs';
 import { runOnSockets } from './sockets.mjs';

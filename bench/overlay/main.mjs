@@ -17,7 +17,7 @@ import { availableParallelism } from 'node:os';
 import { parseArgs } from 'node:util';
 import { Worker } from 'node:worker_threads';
 import { bundle } from '../bundle.mjs';
-import { methodLine } from '../../scripts/markers.mjs';
+import { methodLine } from '../../scripts/docs/markers.mjs';
 import { READING } from './run.mjs';
 
 const partialPath = await bundle('overlay/partial-gates.ts', 'overlay-partial');

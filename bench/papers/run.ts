@@ -15,7 +15,7 @@ import { resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 import pc from 'picocolors';
 import { Piscina } from 'piscina';
-import { methodLine } from '../../scripts/markers.mjs';
+import { methodLine } from '../../scripts/docs/markers.mjs';
 import type { AnyExperiment, Report, Scale } from './experiment.ts';
 import { EXPERIMENTS, experimentOf } from './experiments.ts';
 import { isKnownMiss } from './known-misses.ts';

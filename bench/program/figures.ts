@@ -1,5 +1,5 @@
-import { pageOf } from '../../scripts/figure-pages.ts';
-import { methodLine, writeBetween } from '../../scripts/markers.mjs';
+import { pageOf } from '../../scripts/docs/figure-pages.ts';
+import { methodLine, writeBetween } from '../../scripts/docs/markers.mjs';
 
 /** Puts tables into the docs, by the names of their markers. Empty ones were not measured. */
 export function writeFigures(tables: Readonly<Record<string, string>>, command: string): void {

@@ -10,9 +10,9 @@ import type { Scope } from '../../scripts/chaos/member.ts';
 import { NamespaceTestbed } from '../../scripts/chaos/namespace-testbed.ts';
 import { makeProject } from '../../scripts/chaos/project.ts';
 import { form, within } from '../../scripts/chaos/scenario.ts';
-import { pageOf } from '../../scripts/figure-pages.ts';
-import { methodLine, writeBetween } from '../../scripts/markers.mjs';
-import { pack } from '../../scripts/pack.ts';
+import { pageOf } from '../../scripts/docs/figure-pages.ts';
+import { methodLine, writeBetween } from '../../scripts/docs/markers.mjs';
+import { pack } from '../../scripts/package/pack.ts';
 import { ChaosRun } from '../../src/lab/sim/chaos/run.ts';
 import { quantile } from '../statistics.ts';
 

@@ -6,7 +6,7 @@ import { once } from 'node:events';
 import { resolve } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { Command } from 'commander';
-import { methodLine, writeBetween } from '../../scripts/markers.mjs';
+import { methodLine, writeBetween } from '../../scripts/docs/markers.mjs';
 import { integer } from '../../src/cli/options.ts';
 import { all, buildOption, commandOf, Host, processesFor, startAll, totals } from './hosts.ts';
 

@@ -4,7 +4,7 @@
 import { readFileSync } from 'node:fs';
 import { setTimeout as pause } from 'node:timers/promises';
 import { Command, Option } from 'commander';
-import { methodLine, writeBetween } from '../../scripts/markers.mjs';
+import { methodLine, writeBetween } from '../../scripts/docs/markers.mjs';
 import { integer } from '../../src/cli/options.ts';
 import { quantile } from '../../src/lab/bench/quantile.ts';
 import { all, buildOption, commandOf, Host, processesFor, startAll, totals } from './hosts.ts';

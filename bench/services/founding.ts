@@ -3,8 +3,8 @@
 //   make founding ARGS="--members 1000"      --write puts the result into docs/internals/figures.md
 import { parseArgs } from 'node:util';
 import { Simulation } from 'hearsay/sim';
-import { pageOf } from '../../scripts/figure-pages.ts';
-import { originLine, writeBetween } from '../../scripts/markers.mjs';
+import { pageOf } from '../../scripts/docs/figure-pages.ts';
+import { originLine, writeBetween } from '../../scripts/docs/markers.mjs';
 
 const ZONES = ['rome', 'oslo', 'lima'];
 const STEP_MS = 50;

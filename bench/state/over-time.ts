@@ -4,8 +4,8 @@
 
 import { fileURLToPath } from 'node:url';
 import { Command } from 'commander';
-import { pageOf } from '../../scripts/figure-pages.ts';
-import { originLine, writeBetween } from '../../scripts/markers.mjs';
+import { pageOf } from '../../scripts/docs/figure-pages.ts';
+import { originLine, writeBetween } from '../../scripts/docs/markers.mjs';
 import { integer } from '../../src/cli/options.ts';
 import { textOf } from '../../src/core/util/bytes.ts';
 import type { ReplicatedMap } from '../../src/features/maps/replicated-map.ts';

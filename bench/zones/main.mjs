@@ -9,7 +9,7 @@
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { parseArgs } from 'node:util';
 import { Simulation } from '../../dist/esm/sim.js';
-import { commit, methodLine } from '../../scripts/markers.mjs';
+import { commit, methodLine } from '../../scripts/docs/markers.mjs';
 
 const { values } = parseArgs({
   options: {

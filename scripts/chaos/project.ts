@@ -3,8 +3,8 @@ import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
-import { pack } from '../pack.ts';
-import { type Bug, withBug } from '../plant-bugs.mjs';
+import { pack } from '../package/pack.ts';
+import { type Bug, withBug } from '../sim/plant-bugs.mjs';
 
 export const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 

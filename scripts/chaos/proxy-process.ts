@@ -1,7 +1,7 @@
 // Runs a PostgresProxy in a network namespace: proxy-process.ts TARGET IP. It prints its URL, and takes each line of
 // its input as the new target.
 import { createInterface } from 'node:readline';
-import { startProxy } from '../postgres-proxy.ts';
+import { startProxy } from '../helpers/postgres-proxy.ts';
 
 const [target = '', ip] = process.argv.slice(2);
 const proxy = await startProxy(target, ip);

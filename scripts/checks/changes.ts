@@ -1,6 +1,6 @@
 // What `make quick` looks at.
 import { existsSync } from 'node:fs';
-import { git } from '../git.ts';
+import { git } from '../helpers/git.ts';
 
 /** The folders of test/ for files that have no folder of their own name there. */
 const TESTED_IN: readonly (readonly [RegExp, string])[] = [

@@ -3,8 +3,8 @@
 import { spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { existsSync, readFileSync } from 'node:fs';
-import { pageOf } from '../figure-pages.ts';
-import { git } from '../git.ts';
+import { pageOf } from '../docs/figure-pages.ts';
+import { git } from '../helpers/git.ts';
 import type { Check } from './schedule.ts';
 
 /** A hash of all that the result depends on. Undefined for a check that always runs. */

@@ -1,7 +1,7 @@
 // All checks, by tier and in the order in which they start. schedule.ts explains the fields.
 import { SCENARIOS } from '../../src/lab/loadtest/scenarios.ts';
 import { LAST_RELEASE } from '../release/build.ts';
-import { PURE_FOLDERS } from '../test-folders.ts';
+import { PURE_FOLDERS } from './test-folders.ts';
 import { changedFiles, testsOf } from './changes.ts';
 import { ACTORS, CALLS, MAPS, MEMBERSHIP, MESSAGES } from './features.ts';
 import type { Check } from './schedule.ts';
@@ -20,7 +20,7 @@ function suite(name: string, load: Check['load'], more?: Partial<Check>): Check 
 }
 
 function onNode(major: number, command: string): string {
-  return `scripts/on-node.sh ${major} ${command}`;
+  return `scripts/checks/on-node.sh ${major} ${command}`;
 }
 
 /** A shallow clone lacks the last release. */
@@ -42,7 +42,7 @@ function commit(): Check[] {
     : 'make build; ';
   const vitest = "node_modules/.bin/vitest run --reporter=minimal '--tags-filter=!long'";
   return [
-    row('check', 'busy', 10, `node scripts/check.mjs ${quoted(files)}`),
+    row('check', 'busy', 10, `node scripts/checks/lint.mjs ${quoted(files)}`),
     row('tests', 'busy', 30, `${build}${vitest} test/tidy.test.ts ${quoted(tests)}`),
   ];
 }

@@ -2,7 +2,7 @@
 // whom. Needs `make build`.
 import { fileURLToPath } from 'node:url';
 import { Simulation } from '../../modules/lab/sim/index.js';
-import { exportsOf } from '../constants.mjs';
+import { exportsOf } from '../build/constants.mjs';
 
 const MEMBERS = 50;
 const SEED = 4;

@@ -34,7 +34,7 @@ export function buildCommit(commit: string): string | undefined {
   if (lockedPackages(folder).every((one) => ours.has(one)))
     symlinkSync(join(ROOT, 'node_modules'), join(folder, 'node_modules'), 'junction');
   else run('npm', 'ci', '--ignore-scripts', '--no-audit', '--no-fund', '--loglevel=error');
-  run(process.execPath, 'scripts/build.mjs');
+  run('npm', 'run', '--silent', 'build');
   writeFileSync(done, '');
   return folder;
 }

@@ -21,7 +21,7 @@ const installed = join(folder, 'out', 'interop');
 if (!existsSync(installed)) {
   rmSync(folder, { recursive: true, force: true });
   cpSync(build, folder, COPY);
-  execFileSync(process.execPath, ['scripts/build-native.mjs'], { cwd: folder, stdio: 'inherit' });
+  execFileSync('npm', ['run', '--silent', 'build:native'], { cwd: folder, stdio: 'inherit' });
   mkdirSync(join(folder, 'out'), { recursive: true });
   for (const shared of ['commits', 'interop']) {
     mkdirSync(join(ROOT, 'out', shared), { recursive: true });
@@ -36,6 +36,6 @@ for (const path of OURS) {
 
 console.log(`Testing ${basename(build)}`);
 const runner = args.some((arg) => arg.startsWith('test/interop/'))
-  ? ['scripts/interop.mjs', '--no-build']
+  ? ['scripts/interop/main.mjs', '--no-build']
   : ['--import', './scripts/typescript.mjs', 'node_modules/vitest/vitest.mjs', 'run'];
 process.exitCode = spawnSync(process.execPath, [...runner, ...args], { cwd: folder, stdio: 'inherit' }).status ?? 1;

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import type { Resolved } from '../../src/core/util/options.ts';
 import type * as Actors from '../../src/extensions/actors/index.ts';
 import type * as Hearsay from '../../src/index.ts';
-import { startPostgres } from '../postgres.ts';
+import { startPostgres } from '../helpers/postgres.ts';
 
 /** Keys that each format has to escape or hash. The last actor is deleted again. */
 const KEYS = ['plain', '', 'köln 🙂', 'tab\tline\n"quote" \\ \0', '\ud83d', 'k'.repeat(1024), 'deleted'];

@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { setTimeout as pause } from 'node:timers/promises';
 import type * as Hearsay from '../../src/index.ts';
-import { freePort } from '../programs.mjs';
+import { freePort } from '../helpers/programs.mjs';
 
 type Ask = (method: string, path: string, body?: string | Uint8Array) => Promise<string>;
 type Row = Readonly<Record<string, unknown>>;

@@ -10,7 +10,7 @@ import { Piscina } from 'piscina';
 import { integer } from '../../src/cli/options.ts';
 import type { TrialSubject } from '../../src/cli/swarm.ts';
 import type { TrialReport } from '../../src/lab/sim/trial/play.ts';
-import { git } from '../git.ts';
+import { git } from '../helpers/git.ts';
 import { KINDS, passedSeeds, recordFailure, recordPassed } from './record.ts';
 
 /** A kind that lacks seeds for a release gets this many times the time of the others. */
@@ -57,8 +57,8 @@ function buildCopy(): string {
   process.once('exit', () => rmSync(copy, { recursive: true, force: true }));
   execFileSync('tar', ['-x', '-C', copy], { input: execFileSync('git', ['archive', commit], { maxBuffer: 2 ** 30 }) });
   symlinkSync(resolve('node_modules'), join(copy, 'node_modules'));
-  for (const script of ['build-native', 'build'])
-    execFileSync(process.execPath, [`scripts/${script}.mjs`], { cwd: copy, stdio: 'inherit' });
+  for (const script of ['build:native', 'build'])
+    execFileSync('npm', ['run', '--silent', script], { cwd: copy, stdio: 'inherit' });
   return copy;
 }
 

@@ -3,7 +3,7 @@ import { createHash } from 'node:crypto';
 import { readFileSync, writeFileSync } from 'node:fs';
 import type { TrialSubject } from '../../src/cli/swarm.ts';
 import { ACTORS, MAPS, MEMBERSHIP, MESSAGES, SHARDS } from '../checks/features.ts';
-import { git } from '../git.ts';
+import { git } from '../helpers/git.ts';
 
 const SEARCHED = 'test/lab/sim/searched.json';
 /** test/lab/sim/failed-seeds.test.ts runs each of these. */

@@ -10,7 +10,7 @@ import * as features from '../../scripts/checks/features.ts';
 import { fingerprintOf, hasCurrentTable } from '../../scripts/checks/inputs.ts';
 import { schedule } from '../../scripts/checks/schedule.ts';
 import { TIERS } from '../../scripts/checks/table.ts';
-import { pageOf } from '../../scripts/figure-pages.ts';
+import { pageOf } from '../../scripts/docs/figure-pages.ts';
 import { ROOT, readText, repoPath } from '../helpers/files.ts';
 import { testFolder } from '../helpers/folders.ts';
 import { LONG } from '../helpers/long.ts';

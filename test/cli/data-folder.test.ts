@@ -3,7 +3,7 @@
 import { existsSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { freePort } from '../../scripts/programs.mjs';
+import { freePort } from '../../scripts/helpers/programs.mjs';
 import { testFolder } from '../helpers/folders.ts';
 import { ANY_PORT, Machine } from './machine.ts';
 

@@ -3,7 +3,7 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { Folder, type Program } from '../../scripts/programs.mjs';
+import { Folder, type Program } from '../../scripts/helpers/programs.mjs';
 import { CLI } from '../helpers/files.ts';
 
 export interface Outcome {

@@ -4,7 +4,7 @@
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { freePort } from '../../scripts/programs.mjs';
+import { freePort } from '../../scripts/helpers/programs.mjs';
 import { nextEvent, startNode } from '../helpers/clusters.ts';
 import { readText } from '../helpers/files.ts';
 import { Machine } from './machine.ts';

@@ -3,7 +3,7 @@
 import { hostname } from 'node:os';
 import { Cluster } from 'hearsay';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { Folder, freePort } from '../../scripts/programs.mjs';
+import { Folder, freePort } from '../../scripts/helpers/programs.mjs';
 import { programsOf } from '../helpers/documents.ts';
 import { HAS_LOOPBACK_RANGE } from '../helpers/loopback.ts';
 import { AWAITS_PORTS, freeAddress, holdDefaultPorts } from '../helpers/servers.ts';

@@ -4,7 +4,7 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { Cluster, type Leaf, type LeafOptions } from 'hearsay';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { freePort } from '../../scripts/programs.mjs';
+import { freePort } from '../../scripts/helpers/programs.mjs';
 import { textOf } from '../../src/core/util/bytes.ts';
 import { startNodes } from '../helpers/clusters.ts';
 import { LONG } from '../helpers/long.ts';

@@ -1,6 +1,6 @@
 import { Cluster, type ClusterOptions, HearsayError } from 'hearsay';
 import { describe, expect, it } from 'vitest';
-import { freePort } from '../../scripts/programs.mjs';
+import { freePort } from '../../scripts/helpers/programs.mjs';
 import { startNode } from '../helpers/clusters.ts';
 import { LONG } from '../helpers/long.ts';
 

@@ -2,7 +2,7 @@
 // Pauses and partitions of hosts in real processes. test/features/shards has their timing, in virtual time.
 import { Cluster } from 'hearsay';
 import { expect, onTestFinished, test } from 'vitest';
-import { Folder } from '../../scripts/programs.mjs';
+import { Folder } from '../../scripts/helpers/programs.mjs';
 
 const POLL = { timeout: 100_000 };
 

@@ -3,7 +3,7 @@
 import { Cluster } from 'hearsay';
 import { jobs } from 'hearsay/jobs';
 import { expect, onTestFinished, test } from 'vitest';
-import { Folder } from '../../scripts/programs.mjs';
+import { Folder } from '../../scripts/helpers/programs.mjs';
 
 const WORKER = `
 import { Cluster } from 'hearsay';

@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Server, type Socket } from 'node:net';
 import { onTestFinished, vi } from 'vitest';
-import { freePort } from '../../scripts/programs.mjs';
+import { freePort } from '../../scripts/helpers/programs.mjs';
 
 /** Whoever listens here may use the default ports. It lies below the range of freePort(). */
 const LOCK_PORT = 19_946;

@@ -1,5 +1,5 @@
 // @module-tag long
-// The build rewrites constants (scripts/constants.mjs). Most other tests run the sources.
+// The build rewrites constants (scripts/build/constants.mjs). Most other tests run the sources.
 import { spawnSync } from 'node:child_process';
 import { createRequire } from 'node:module';
 import { expect, test } from 'vitest';

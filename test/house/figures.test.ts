@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { headlineFigures } from '../../scripts/headline-figures.ts';
-import { methodLine, withoutKnownMachine } from '../../scripts/markers.mjs';
+import { headlineFigures } from '../../scripts/docs/headline-figures.ts';
+import { methodLine, withoutKnownMachine } from '../../scripts/docs/markers.mjs';
 import { readText } from '../helpers/files.ts';
 
 const page = readText('docs/performance.md');

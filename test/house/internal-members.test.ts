@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { withoutInternalMembers } from '../../scripts/internal-members.ts';
+import { withoutInternalMembers } from '../../scripts/build/internal-members.ts';
 
 test('the declarations lose their internal members, except those that a release has published', () => {
   const kept = ['/** Public. */', 'close(): void;', '/** @internal Released. */', 'push(item: T): void;'];

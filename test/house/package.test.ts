@@ -5,7 +5,7 @@ import { join, posix } from 'node:path';
 import { promisify } from 'node:util';
 import { transformSync } from 'esbuild';
 import { beforeAll, describe, expect, test } from 'vitest';
-import { type Packed, pack } from '../../scripts/pack.ts';
+import { type Packed, pack } from '../../scripts/package/pack.ts';
 import { loadNative } from '../../src/core/kernels/native.ts';
 import { readText } from '../helpers/files.ts';
 import { suiteFolder } from '../helpers/folders.ts';

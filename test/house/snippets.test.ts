@@ -5,7 +5,7 @@ import { readdirSync } from 'node:fs';
 import { basename } from 'node:path';
 import { transformSync } from 'esbuild';
 import { expect, onTestFinished, test } from 'vitest';
-import { Folder, freePort } from '../../scripts/programs.mjs';
+import { Folder, freePort } from '../../scripts/helpers/programs.mjs';
 import { readExamples } from '../../scripts/reference/examples.ts';
 import { CLI, readText, repoPath } from '../helpers/files.ts';
 import { compile } from './compile.ts';

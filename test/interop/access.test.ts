@@ -1,4 +1,4 @@
-// Who reaches a member, a leaf or an agent. scripts/interop.mjs runs this in a network namespace that has only
+// Who reaches a member, a leaf or an agent. scripts/interop/main.mjs runs this in a network namespace that has only
 // loopback. LAN is this machine's address there, and nobody has REMOTE.
 import { execFileSync } from 'node:child_process';
 import { createSocket } from 'node:dgram';
@@ -9,7 +9,7 @@ import { networkInterfaces } from 'node:os';
 import { join } from 'node:path';
 import { Cluster, NetTransport } from 'hearsay';
 import { afterEach, beforeAll, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
-import { Folder } from '../../scripts/programs.mjs';
+import { Folder } from '../../scripts/helpers/programs.mjs';
 import { Machine } from '../cli/machine.ts';
 import { readText } from '../helpers/files.ts';
 

@@ -4,7 +4,7 @@ import { pathToFileURL } from 'node:url';
 import { Cluster } from 'hearsay';
 import * as current from 'hearsay/actors';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
-import { startPostgres } from '../../scripts/postgres.ts';
+import { startPostgres } from '../../scripts/helpers/postgres.ts';
 import { patient } from '../extensions/actors/store-contract.ts';
 import { importRelease } from './harness.ts';
 import { HANG, runUntilKilled } from './killed-host.ts';

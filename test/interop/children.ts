@@ -1,7 +1,7 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { createInterface } from 'node:readline';
 
-export { freePort } from '../../scripts/programs.mjs';
+export { freePort } from '../../scripts/helpers/programs.mjs';
 
 const running = new Set<ChildProcess>();
 process.once('exit', () => {

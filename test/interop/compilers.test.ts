@@ -50,14 +50,14 @@ test('a failed compile is a warning, also in CI, and an error only in our checks
     'CMakeLists.txt',
     'binding.gyp',
     'native',
-    'scripts/build-native.mjs',
-    'scripts/newest.mjs',
+    'scripts/build/native.mjs',
+    'scripts/helpers/newest.mjs',
   ])
     cpSync(repoPath(path), join(copy, path), { recursive: true });
   symlinkSync(repoPath('node_modules'), join(copy, 'node_modules'));
   writeFileSync(join(copy, 'native/addon.cpp'), '#error unsupported\n');
   const env = { ...process.env, CI: 'true', HEARSAY_BACKEND: '' };
-  const build = (...args: string[]) => run(process.execPath, ['scripts/build-native.mjs', ...args], { cwd: copy, env });
+  const build = (...args: string[]) => run(process.execPath, ['scripts/build/native.mjs', ...args], { cwd: copy, env });
   expect((await build()).stderr).toMatch(/unsupported.*warning: the addon could not be built/s);
   await expect(build('--strict')).rejects.toMatchObject({ code: 1 });
 });

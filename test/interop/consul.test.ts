@@ -10,7 +10,7 @@ import { freePort, runChild, startChild, stopChild } from './children.ts';
 import { bench, until } from './harness.ts';
 import { Transcript } from './transcript.ts';
 
-/** Set by scripts/interop.mjs: the Go program, and the folder with the npm package. */
+/** Set by scripts/interop/main.mjs: the Go program, and the folder with the npm package. */
 const { INTEROP_CONSUL_GO: GO_CLIENT = '', INTEROP_CONSUL_NPM: NPM_FOLDER = '' } = process.env;
 /** A Prometheus that can ask Consul. Empty when it could not be installed here. */
 const PROMETHEUS = process.env['INTEROP_CONSUL_PROMETHEUS'] ?? '';

@@ -10,7 +10,7 @@ import { freePort, runChild, startChild, stopChild } from './children.ts';
 import { Cleanup, until } from './harness.ts';
 import { Transcript } from './transcript.ts';
 
-/** Set by scripts/interop.mjs: paths of the programs. */
+/** Set by scripts/interop/main.mjs: paths of the programs. */
 const [DIG = '', DNSMASQ = '', UNBOUND = ''] = (process.env['INTEROP_DNS'] ?? '').split(':');
 const page = readFileSync(new URL('../../docs/dns.md', import.meta.url), 'utf8');
 

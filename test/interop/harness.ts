@@ -4,9 +4,9 @@ import { GoHost } from './go-peer.ts';
 import type { OurNode } from './our-node.ts';
 import type { Peer, PeerFactory, PeerKind, PeerSettings } from './peer.ts';
 
-/** Set by scripts/interop.mjs: the Go program's path; empty when it could not be built here. */
+/** Set by scripts/interop/main.mjs: the Go program's path; empty when it could not be built here. */
 export const GO_PEER = process.env['INTEROP_GO_PEER'] ?? '';
-/** Set by scripts/interop.mjs: the serf binary; empty when there is none. */
+/** Set by scripts/interop/main.mjs: the serf binary; empty when there is none. */
 export const SERF_BINARY = process.env['INTEROP_SERF'] ?? '';
 /**
  * Uses real memberlist nodes on both sides. It shows that a test can pass without hearsay, and how long it

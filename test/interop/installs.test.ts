@@ -7,12 +7,12 @@ import { delimiter, dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { pack } from '../../scripts/pack.ts';
+import { pack } from '../../scripts/package/pack.ts';
 import { installCommand, newProject, readmeCommand } from './managers.ts';
 import { type Registry, startRegistry } from './registry.ts';
 
 const root = fileURLToPath(new URL('../..', import.meta.url));
-/** Where scripts/interop.mjs has installed test/interop/tools/package.json. */
+/** Where scripts/interop/main.mjs has installed test/interop/tools/package.json. */
 const tools = process.env['INTEROP_TOOLS'] as string;
 const scratch = mkdtempSync(join(tmpdir(), 'hearsay-installs-'));
 const noCompilers = join(scratch, 'no-compilers');

@@ -1,4 +1,4 @@
-// Machines that have IPv6 beside other addresses. scripts/interop.mjs runs this in a network namespace that has only
+// Machines that have IPv6 beside other addresses. scripts/interop/main.mjs runs this in a network namespace that has only
 // loopback, and an empty /run.
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { createSocket } from 'node:dgram';

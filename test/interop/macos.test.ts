@@ -1,4 +1,4 @@
-// scripts/interop.mjs runs this file under the limits of macOS (scripts/like-macos.ts).
+// scripts/interop/main.mjs runs this file under the limits of macOS (scripts/platforms/like-macos.ts).
 import { afterAll, describe, expect, it } from 'vitest';
 import { nativeUdp } from '../../src/core/transport/native.ts';
 import { hasOneLoopbackAddress } from '../../src/lab/loadtest/loopback.ts';

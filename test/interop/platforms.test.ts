@@ -1,11 +1,11 @@
-// The packed package with its prebuilt addons, on Windows under Wine and on arm64 under qemu-user. scripts/interop.mjs
+// The packed package with its prebuilt addons, on Windows under Wine and on arm64 under qemu-user. scripts/interop/main.mjs
 // runs this in a network namespace that has only loopback, so the programs take their usual ports.
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { closeSync, copyFileSync, mkdirSync, openSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeAll, describe, expect, test } from 'vitest';
-import { pack } from '../../scripts/pack.ts';
+import { pack } from '../../scripts/package/pack.ts';
 import { programsOf } from '../helpers/documents.ts';
 import { ROOT } from '../helpers/files.ts';
 import { suiteFolder } from '../helpers/folders.ts';

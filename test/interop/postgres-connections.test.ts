@@ -1,8 +1,8 @@
 // The connections of postgresStore(): through a pooler, to a slow database, and while commits hang.
 import { postgresStore } from 'hearsay/actors';
 import { beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
-import { startPgBouncer } from '../../scripts/postgres.ts';
-import { startProxy } from '../../scripts/postgres-proxy.ts';
+import { startPgBouncer } from '../../scripts/helpers/postgres.ts';
+import { startProxy } from '../../scripts/helpers/postgres-proxy.ts';
 import { HAS_QUEUE } from '../../src/extensions/actors/store.ts';
 import { patient, storeContract } from '../extensions/actors/store-contract.ts';
 import { usePostgres } from './postgres-server.ts';

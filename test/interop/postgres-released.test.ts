@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, test } from 'vitest';
-import { postgresProgram } from '../../scripts/postgres.ts';
+import { postgresProgram } from '../../scripts/helpers/postgres.ts';
 import { readDatabase } from '../../scripts/release/stored-actors.ts';
 import { ROOT, readText, repoPath } from '../helpers/files.ts';
 import { FOREIGN_KEY, usePostgres } from './postgres-server.ts';

@@ -1,6 +1,6 @@
 import { createRequire } from 'node:module';
 import { afterAll, beforeAll } from 'vitest';
-import { type PostgresServer, startPostgres } from '../../scripts/postgres.ts';
+import { type PostgresServer, startPostgres } from '../../scripts/helpers/postgres.ts';
 
 const { Pool } = createRequire(`${process.env['INTEROP_POSTGRES']}/`)('pg');
 

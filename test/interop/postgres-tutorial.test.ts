@@ -7,7 +7,7 @@ import { appendFileSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileS
 import { join } from 'node:path';
 import { Cluster } from 'hearsay';
 import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
-import { type PostgresServer, startPostgres } from '../../scripts/postgres.ts';
+import { type PostgresServer, startPostgres } from '../../scripts/helpers/postgres.ts';
 import { ROOT, readText } from '../helpers/files.ts';
 import { freePort, runChild, stopChild } from './children.ts';
 import { startNginx } from './nginx.ts';

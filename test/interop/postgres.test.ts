@@ -4,7 +4,7 @@ import { fileURLToPath } from 'node:url';
 import { Cluster, FaultyNetwork, FaultyTransport, NetTransport } from 'hearsay';
 import { postgresStore } from 'hearsay/actors';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
-import { type PostgresServer, startPostgres } from '../../scripts/postgres.ts';
+import { type PostgresServer, startPostgres } from '../../scripts/helpers/postgres.ts';
 import { violations } from '../extensions/actors/history.ts';
 import { patient, storeContract } from '../extensions/actors/store-contract.ts';
 import { startChild, stopChild } from './children.ts';

@@ -7,7 +7,7 @@ import { AgentProcess } from './agent-process.ts';
 import { freePort, runChild, startChild, stopChild } from './children.ts';
 import { bench, until } from './harness.ts';
 
-/** Set by scripts/interop.mjs: the folder with Debian's prometheus and promtool. */
+/** Set by scripts/interop/main.mjs: the folder with Debian's prometheus and promtool. */
 const PROMETHEUS = process.env['INTEROP_PROMETHEUS'] ?? '';
 const { cleanup } = bench();
 

@@ -1,10 +1,10 @@
-// The README as a new user follows it. scripts/interop.mjs runs this in a network namespace that has only loopback, so
+// The README as a new user follows it. scripts/interop/main.mjs runs this in a network namespace that has only loopback, so
 // the programs take their usual ports.
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { mkdirSync, readFileSync, renameSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeAll, describe, expect, test } from 'vitest';
-import { pack } from '../../scripts/pack.ts';
+import { pack } from '../../scripts/package/pack.ts';
 import { programsOf } from '../helpers/documents.ts';
 import { repoPath } from '../helpers/files.ts';
 import { suiteFolder } from '../helpers/folders.ts';

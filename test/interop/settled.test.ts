@@ -1,4 +1,4 @@
-// A rolling upgrade: a cluster of the commit SETTLED of scripts/interop.mjs becomes one of the present
+// A rolling upgrade: a cluster of the commit SETTLED of scripts/interop/main.mjs becomes one of the present
 // version, member by member.
 import type { ChildProcess } from 'node:child_process';
 import { fileURLToPath } from 'node:url';

@@ -8,7 +8,7 @@ import { afterAll, describe, expect, test } from 'vitest';
 import { complaintsOf } from '../house/compile.ts';
 
 const root = fileURLToPath(new URL('../..', import.meta.url));
-/** Where scripts/interop.mjs has installed test/interop/tools/package.json. */
+/** Where scripts/interop/main.mjs has installed test/interop/tools/package.json. */
 const tools = process.env['INTEROP_TOOLS'] as string;
 const scratch = mkdtempSync(join(tmpdir(), 'hearsay-tools-'));
 afterAll(() => rmSync(scratch, { recursive: true, force: true }));

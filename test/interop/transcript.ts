@@ -1,7 +1,7 @@
-import { writeBetween } from '../../scripts/markers.mjs';
+import { writeBetween } from '../../scripts/docs/markers.mjs';
 import { runChild } from './children.ts';
 
-/** Set by scripts/interop.mjs --write. */
+/** Set by scripts/interop/main.mjs --write. */
 const IS_WANTED = process.env['INTEROP_WRITE'] === '1';
 
 /** What real programs were asked, and what they said. `--write` puts it into recorded.md. */

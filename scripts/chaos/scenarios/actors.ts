@@ -7,7 +7,7 @@ import type { ActorEntry, ActorSetup } from '../../../src/lab/sim/chaos/actors/l
 import type { ActorProgram } from '../../../src/lab/sim/chaos/actors/program.ts';
 import { type ActorFault, ActorRun, type Database, LOCKED_KEY } from '../../../src/lab/sim/chaos/actors/run.ts';
 import type { ChaosRun } from '../../../src/lab/sim/chaos/run.ts';
-import { type PostgresHost, type PostgresServer, postgresProgram, startPostgres } from '../../postgres.ts';
+import { type PostgresHost, type PostgresServer, postgresProgram, startPostgres } from '../../helpers/postgres.ts';
 import { hostTestbedOf } from '../host-testbed.ts';
 import type { NamespaceTestbed } from '../namespace-testbed.ts';
 import { ROOT } from '../project.ts';
@@ -68,7 +68,7 @@ function hostOf(testbed: NamespaceTestbed, name: string): PostgresHost {
 }
 
 function startPrimary(testbed: NamespaceTestbed): Promise<PostgresServer> {
-  execFileSync(process.execPath, ['scripts/interop.mjs', '--prepare', 'postgres'], { cwd: ROOT });
+  execFileSync(process.execPath, ['scripts/interop/main.mjs', '--prepare', 'postgres'], { cwd: ROOT });
   return startPostgres(hostOf(testbed, DATABASE));
 }
 

@@ -41,7 +41,7 @@ const TERMINATE_MS = 1000;
 
 /** The data for a new worker. */
 export interface WorkerInput {
-  /** Tells the worker file to run an engine. The pool's threads start from the same file (scripts/worker.mjs). */
+  /** Tells the worker file to run an engine. The pool's threads start from the same file (scripts/build/worker.mjs). */
   readonly hearsay: 'engine';
   /** Carries all our messages. Others post to `parentPort` too: `node --watch`, loaders and layers. */
   readonly port: MessagePort;

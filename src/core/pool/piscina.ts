@@ -6,7 +6,7 @@ type PiscinaOptions = NonNullable<ConstructorParameters<typeof Piscina>[0]>;
 
 let load: (() => typeof Piscina) | undefined;
 
-/** Registers a loader for the Piscina class. The worker file calls this with its bundled copy (scripts/worker.mjs). */
+/** Registers a loader for the Piscina class. The worker file calls this with its bundled copy (scripts/build/worker.mjs). */
 export function providePiscina(bundled: () => typeof Piscina): void {
   load = bundled;
 }

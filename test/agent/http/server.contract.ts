@@ -4,7 +4,7 @@ import { copyFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { TLSSocket } from 'node:tls';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { freePort } from '../../../scripts/programs.mjs';
+import { freePort } from '../../../scripts/helpers/programs.mjs';
 import { HttpError, text } from '../../../src/agent/http/answers.ts';
 import { HTTP_LIMITS } from '../../../src/agent/http/limits.ts';
 import { type ListenOptions, listen } from '../../../src/agent/http/listen.ts';

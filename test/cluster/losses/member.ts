@@ -1,5 +1,5 @@
 import { onTestFinished } from 'vitest';
-import { Folder } from '../../../scripts/programs.mjs';
+import { Folder } from '../../../scripts/helpers/programs.mjs';
 
 /** A folder whose programs end with the test. */
 export function programFolder(): Folder {

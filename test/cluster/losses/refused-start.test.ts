@@ -1,7 +1,7 @@
 // A process whose name is taken, or whose keys differ, must not run beside the cluster.
 import { hostname } from 'node:os';
 import { expect, it } from 'vitest';
-import { freePort } from '../../../scripts/programs.mjs';
+import { freePort } from '../../../scripts/helpers/programs.mjs';
 import { nextEvent, startNode, untilMembers } from '../../helpers/clusters.ts';
 import { LONG } from '../../helpers/long.ts';
 import { programFolder, runMember } from './member.ts';

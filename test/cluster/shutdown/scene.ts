@@ -5,7 +5,7 @@ import net from 'node:net';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { Cluster } from 'hearsay';
-import { Folder } from '../../../scripts/programs.mjs';
+import { Folder } from '../../../scripts/helpers/programs.mjs';
 
 export interface Row {
   readonly name: string;

@@ -4,7 +4,7 @@
 import { spawnSync } from 'node:child_process';
 import { existsSync, readdirSync } from 'node:fs';
 import { beforeAll, describe, expect, test } from 'vitest';
-import { runNode } from '../../../scripts/run.mjs';
+import { runNode } from '../../../scripts/helpers/run.mjs';
 import { KERNEL_ID } from '../../../src/core/kernels/layout.ts';
 import { ROOT } from '../../helpers/files.ts';
 import { SWEEP, sweep } from '../../helpers/sweep.ts';
@@ -17,7 +17,7 @@ const hasCompiler = ['clang++', process.env['CXX'] ?? 'g++'].some(
 
 async function fuzz(names: readonly string[]): Promise<string> {
   const args = ['--engine', 'quick', '--seconds', '1', '--only', names.join(',')];
-  return (await runNode(['scripts/fuzz-native.mjs', ...args])).output;
+  return (await runNode(['scripts/fuzz/native.mjs', ...args])).output;
 }
 
 /** Each target takes seconds to compile with sanitizers. */

@@ -1,7 +1,7 @@
 import { type BindOptions, Socket as PacketSocket } from 'node:dgram';
 import { connect as netConnect, type Socket } from 'node:net';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
-import { freePort } from '../../../scripts/programs.mjs';
+import { freePort } from '../../../scripts/helpers/programs.mjs';
 import { nativeUdp } from '../../../src/core/transport/native.ts';
 import { NetTransport, type NetTransportOptions } from '../../../src/core/transport/net-transport.ts';
 import { STREAMS_PER_HOST_MAX } from '../../../src/core/transport/stream-slots.ts';

@@ -1,5 +1,5 @@
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { freePort } from '../../../scripts/programs.mjs';
+import { freePort } from '../../../scripts/helpers/programs.mjs';
 import { nativeUdp } from '../../../src/core/transport/native.ts';
 import { PASS_MS, TURN_BYTES } from '../../../src/core/transport/packet-socket.ts';
 import { BatchedSocket } from '../../../src/core/transport/udp-batched.ts';

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { Folder } from '../../../scripts/programs.mjs';
+import { Folder } from '../../../scripts/helpers/programs.mjs';
 import { Names } from '../../../src/agent/dns/names.ts';
 import { DnsResponder } from '../../../src/agent/dns/responder.ts';
 import { Handlers } from '../../../src/agent/handlers/handlers.ts';

@@ -8,7 +8,7 @@ import { text } from 'node:stream/consumers';
 import { finished } from 'node:stream/promises';
 import { runInNewContext } from 'node:vm';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
-import { freePort } from '../../../scripts/programs.mjs';
+import { freePort } from '../../../scripts/helpers/programs.mjs';
 import { LONG } from '../../helpers/long.ts';
 import { listening } from '../../helpers/servers.ts';
 import { joined } from '../../helpers/simulations.ts';

@@ -5,7 +5,7 @@ import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { ROOT } from '../../../scripts/chaos/project.ts';
-import { pack } from '../../../scripts/pack.ts';
+import { pack } from '../../../scripts/package/pack.ts';
 import { stopChild } from '../children.ts';
 
 export const run = promisify(execFile);

@@ -1,4 +1,4 @@
-// Starts Consul, Traefik, HAProxy and Nomad. scripts/interop.mjs runs these tests in a network namespace that
+// Starts Consul, Traefik, HAProxy and Nomad. scripts/interop/main.mjs runs these tests in a network namespace that
 // has only loopback, so the programs take their usual ports and can reach nothing else.
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
@@ -10,7 +10,7 @@ import { type Output, runChild, startChild, stopChild } from '../children.ts';
 import { EventLog } from '../event-log.ts';
 import { type Cleanup, until } from '../harness.ts';
 
-/** Set by scripts/interop.mjs: the folder of the programs from conda-forge, and that of HAProxy's package. */
+/** Set by scripts/interop/main.mjs: the folder of the programs from conda-forge, and that of HAProxy's package. */
 const { INTEROP_HASHICORP: BIN = '', INTEROP_HAPROXY: HAPROXY = '' } = process.env;
 export const WITHIN_MS = 60_000;
 /** Where the real Consul and our agent serve HTTP at 8500 and DNS at 8600. */

@@ -2,7 +2,7 @@ import { cpSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeEach, describe, expect, test } from 'vitest';
-import { freePort } from '../../../scripts/programs.mjs';
+import { freePort } from '../../../scripts/helpers/programs.mjs';
 import { nextEvent, startNode, untilMembers } from '../../helpers/clusters.ts';
 import { PATIENCE, Project, recipe, TOOLS } from './project.ts';
 

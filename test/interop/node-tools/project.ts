@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { expect, onTestFinished } from 'vitest';
-import { pack } from '../../../scripts/pack.ts';
+import { pack } from '../../../scripts/package/pack.ts';
 import { readText } from '../../helpers/files.ts';
 
 export const TOOLS = process.env['INTEROP_NODE_TOOLS'] as string;

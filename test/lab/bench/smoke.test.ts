@@ -3,7 +3,7 @@ import { report, setting } from '../../../bench/report.ts';
 import { VERSUS } from '../../../bench/versus/cases.ts';
 import { measureVersus, type VersusResult } from '../../../bench/versus/measure.ts';
 import { versusReport } from '../../../bench/versus/report.ts';
-import { insertBetweenMarkers } from '../../../scripts/markers.mjs';
+import { insertBetweenMarkers } from '../../../scripts/docs/markers.mjs';
 import { benchBackends, type CaseResult, measure, SMOKE } from '../../../src/lab/bench/harness.ts';
 import { SUITES } from '../../../src/lab/bench/suites.ts';
 import { LONG_SWEEP } from '../../helpers/long.ts';

@@ -3,7 +3,7 @@
 // that trials do what they promise.
 import { spawnSync } from 'node:child_process';
 import { describe, expect, it } from 'vitest';
-import { BUGS, firstSeed, withBug } from '../../../scripts/plant-bugs.mjs';
+import { BUGS, firstSeed, withBug } from '../../../scripts/sim/plant-bugs.mjs';
 import { hasNativeClass } from '../../../src/core/kernels/native.ts';
 import { describeTrial, drawTrial, runTrial, type TrialReport } from '../../../src/lab/sim/index.ts';
 import { FAULT_KINDS } from '../../../src/lab/sim/trial/parameters.ts';

@@ -3,7 +3,7 @@
 import { randomBytes } from 'node:crypto';
 import { type Cluster, FaultyNetwork, FaultyTransport, NetTransport } from 'hearsay';
 import { expect, onTestFinished, test } from 'vitest';
-import { Folder } from '../../../../scripts/programs.mjs';
+import { Folder } from '../../../../scripts/helpers/programs.mjs';
 import { textOf } from '../../../../src/core/util/bytes.ts';
 import { nextEvent, startNode, startNodes, TIMEOUT_MS, untilMembers } from '../../../helpers/clusters.ts';
 import { readText } from '../../../helpers/files.ts';

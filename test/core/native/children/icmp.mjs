@@ -1,7 +1,7 @@
 // Two nodes exchange 100 messages. Like most programs, this one has no 'error' listener.
 import { once } from 'node:events';
 import { Cluster } from 'hearsay';
-import { freePort } from '../../../../scripts/programs.mjs';
+import { freePort } from '../../../../scripts/helpers/programs.mjs';
 
 const options = { bind: '127.0.0.1:0', profile: 'local', transport: 'batched' };
 const a = await Cluster.start({ ...options, name: 'a' });

@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { parentPort, Worker } from 'node:worker_threads';
 import { nativeClass } from '../../../../modules/core/kernels/native.js';
 import { BATCH_PACKETS, DESCRIPTOR, DESCRIPTORS_BYTES, SLOT_BYTES } from '../../../../modules/core/transport/udp-layout.js';
-import { freePort } from '../../../../scripts/programs.mjs';
+import { freePort } from '../../../../scripts/helpers/programs.mjs';
 
 const LOCALHOST = new Uint8Array([127, 0, 0, 1]);
 const READABLE = 1;
