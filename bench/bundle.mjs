@@ -20,7 +20,7 @@ export async function bundle(entry, name) {
     platform: 'node',
     target: 'node20',
     // This file finds the root from its own path. The same relative path is right for the bundle.
-    external: ['../../scripts/markers.mjs'],
+    external: ['../../scripts/docs/markers.mjs'],
     define: { 'import.meta.url': JSON.stringify(pathToFileURL(`${root}modules/core/kernels/${name}.js`).href) },
     // As in the published package.
     plugins: [keptConstants()],

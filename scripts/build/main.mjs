@@ -12,9 +12,9 @@ import { isBuiltin } from 'node:module';
 import { dirname, join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
-import { buildDashboard } from './dashboard.mjs';
-import { exportsOf, keptConstants } from './constants.mjs';
 import { newestChange } from '../helpers/newest.mjs';
+import { exportsOf, keptConstants } from './constants.mjs';
+import { buildDashboard } from './dashboard.mjs';
 
 const root = fileURLToPath(new URL('../..', import.meta.url));
 const dist = join(root, 'dist');
@@ -51,7 +51,9 @@ const piscinaInOneFile = {
       const text = readFileSync(path, 'utf8');
       const contents = text.replace("(0, node_path_1.resolve)(__dirname, 'worker.js')", '__filename');
       if (contents !== text) return { contents, loader: 'js' };
-      throw new Error(`${path} names the file of its threads in another way than before; change scripts/build/main.mjs`);
+      throw new Error(
+        `${path} names the file of its threads in another way than before; change scripts/build/main.mjs`,
+      );
     });
   },
 };

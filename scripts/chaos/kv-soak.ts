@@ -8,8 +8,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { Command } from 'commander';
 import { socketPath } from '../../src/agent/system/places.ts';
 import { integer } from '../../src/cli/options.ts';
-import { AgentProcess } from './agent-process.ts';
 import { ROOT } from '../release/build.ts';
+import { AgentProcess } from './agent-process.ts';
 
 const NAMES = ['a', 'b', 'c'];
 /** More than the store holds with values of this size, so that it stays full. */

@@ -1,10 +1,10 @@
 // All checks, by tier and in the order in which they start. schedule.ts explains the fields.
 import { SCENARIOS } from '../../src/lab/loadtest/scenarios.ts';
 import { LAST_RELEASE } from '../release/build.ts';
-import { PURE_FOLDERS } from './test-folders.ts';
 import { changedFiles, testsOf } from './changes.ts';
 import { ACTORS, CALLS, MAPS, MEMBERSHIP, MESSAGES } from './features.ts';
 import type { Check } from './schedule.ts';
+import { PURE_FOLDERS } from './test-folders.ts';
 
 /** Takes one of the kinds of `Check.load`, and the timeout in minutes. */
 function row(name: string, load: Check['load'], minutes: number, command = make(name), more?: Partial<Check>): Check {

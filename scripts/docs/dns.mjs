@@ -1,8 +1,9 @@
 // Writes into docs/dns.md what `dig` says about a real service:
 //
 //   node scripts/docs/dns.mjs        needs `make build` and dig (Debian: bind9-dnsutils)
-import { writeBetween } from './markers.mjs';
+
 import { freePort } from '../helpers/programs.mjs';
+import { writeBetween } from './markers.mjs';
 import { fence, Terminals } from './terminals.mjs';
 
 const SERVICE = (seed) => `

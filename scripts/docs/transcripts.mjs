@@ -5,8 +5,8 @@
 //
 // test/cluster/transcripts.test.ts also runs them, and compares the output.
 import { fileURLToPath } from 'node:url';
-import { writeBetween } from './markers.mjs';
 import { Folder, freePort } from '../helpers/programs.mjs';
+import { writeBetween } from './markers.mjs';
 
 /** With this file in a folder, `node start.mjs "{ name: 'a' }"` starts a node with these options. */
 const START = `

@@ -2,7 +2,7 @@
 // per scenario and ends with "N passed, N failed, N skipped".
 import { spawnSync } from 'node:child_process';
 import { copyFileSync, existsSync, mkdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
-import { basename, dirname, join, relative } from 'node:path';
+import { basename, dirname, join, posix, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { newestChange } from '../helpers/newest.mjs';
@@ -45,12 +45,15 @@ const CI = ['1', 'true'].includes(process.env.CI ?? '');
  * Only suites with `hasBaseline` run under --baseline. Those with `isLong` run only when they are named.
  */
 const SUITES = {
-  memberlist: { hasBaseline: true, prepare: () => ({ GO_PEER: buildGo('peer') }) },
+  memberlist: { hasBaseline: true, prepare: () => ({ GO_PEER: buildGo('peer', 'test/interop/peers/go') }) },
   serf: {
     hasBaseline: true,
-    prepare: () => ({ SERF: findProgram('serf'), ...(options.baseline && { GO_PEER: buildGo('peer') }) }),
+    prepare: () => ({
+      SERF: findProgram('serf'),
+      ...(options.baseline && { GO_PEER: buildGo('peer', 'test/interop/peers/go') }),
+    }),
   },
-  mixed: { hasBaseline: true, prepare: () => ({ GO_PEER: buildGo('peer') }) },
+  mixed: { hasBaseline: true, prepare: () => ({ GO_PEER: buildGo('peer', 'test/interop/peers/go') }) },
   upgrade: {
     prepare: () => ({
       EARLIER: buildVersion(EARLIER),
@@ -146,6 +149,16 @@ const SUITES = {
   macos: { wrapper: () => checkedNamespace(LIKE_MACOS) },
 };
 
+/** The folders of test/interop. A suite is a file or a folder in one of them, or the whole of one. */
+const FOLDERS = ['peers', 'agent', 'programs', 'package', 'limits', ''];
+
+function pathOf(suite) {
+  const paths = FOLDERS.flatMap((folder) =>
+    [`${suite}.test.ts`, `${suite}/`].map((name) => posix.join('test/interop', folder, name)),
+  );
+  return paths.find((path) => existsSync(path));
+}
+
 const namesOfSuites = (isLong) => Object.keys(SUITES).filter((name) => Boolean(SUITES[name].isLong) === isLong);
 
 const USAGE = `node scripts/interop/main.mjs [suite or test file...]
@@ -156,7 +169,7 @@ These take long, and run only when named: ${namesOfSuites(true).join(', ')}
   -t WORDS        only the tests that have these words in their name
   --except        all suites but those named
   --prepare       only install and build what the suites need
-  --write         dns, consul: write their part of test/interop/recorded.md
+  --write         dns, consul: write their part of test/interop/agent/recorded.md
   --no-build      use dist/ as it is
   --baseline      real peers in our place: shows that the scenarios hold without us, and for how long
   --mixed-ms N    how long the mixed cluster is watched (default 120000)`;
@@ -204,7 +217,7 @@ function parseArguments() {
       console.log(USAGE);
       process.exit(0);
     }
-    const suiteOf = (file) => all.find((suite) => file.startsWith(`test/interop/${suite}`));
+    const suiteOf = (file) => all.find((suite) => `${file}/`.startsWith(pathOf(suite)));
     const named = [...new Set(positionals.map((name) => suiteOf(name) ?? name))];
     const unknown = named.find((name) => !all.includes(name));
     if (unknown !== undefined) throw new Error(`unknown suite ${unknown}`);
@@ -266,15 +279,14 @@ function npmInstall(cwd) {
   });
 }
 
-/** Builds the Go program of a folder of test/interop. */
-function buildGo(program) {
-  const source = join(root, 'test', 'interop', program);
+/** Builds a Go program, by default that of the suite with its name. */
+function buildGo(program, source = pathOf(program)) {
   const binary = join(OUT, `${program}-go${process.platform === 'win32' ? '.exe' : ''}`);
   const go = spawnSync('go', ['env', 'GOVERSION'], { encoding: 'utf8' });
   const have = go.status === 0 ? go.stdout.trim() : '';
   if (!have) throw new Unavailable('Go is not installed', false);
   if (existsSync(binary) && statSync(binary).mtimeMs > newestChange(source)) return binary;
-  note(`building test/interop/${program} with ${have}`);
+  note(`building ${source} with ${have}`);
   const built = spawnSync('go', ['build', '-trimpath', '-o', binary, '.'], {
     cwd: source,
     stdio: ['ignore', 'inherit', 'pipe'],
@@ -287,7 +299,7 @@ function buildGo(program) {
   if (/requires go >= |unknown block type|invalid go version/.test(built.stderr))
     throw new Unavailable(`${have} is too old`, false);
   const offline = /dial tcp|no such host|i\/o timeout|proxyconnect|module lookup disabled/.test(built.stderr);
-  const why = offline ? 'no Go modules can be fetched' : `test/interop/${program} does not build`;
+  const why = offline ? 'no Go modules can be fetched' : `${source} does not build`;
   throw new Unavailable(why, CI || !offline);
 }
 
@@ -460,13 +472,13 @@ function isolation() {
   return checkedNamespace(['unshare', ...flags, 'sh', '-c', `${setUp} && TMPDIR=/run "$@"`, 'sh']);
 }
 
-/** Installs what the package.json in a folder of test/interop names. */
+/** Installs what the package.json of a suite names. */
 function installPackages(name) {
   const folder = join(OUT, name);
-  const wanted = join(root, 'test', 'interop', name, 'package.json');
+  const wanted = join(pathOf(name), 'package.json');
   const installed = join(folder, 'node_modules', '.package-lock.json');
   if (existsSync(installed) && statSync(installed).mtimeMs > statSync(wanted).mtimeMs) return folder;
-  note(`installing the packages of test/interop/${name}`);
+  note(`installing the packages of ${pathOf(name)}`);
   mkdirSync(folder, { recursive: true });
   copyFileSync(wanted, join(folder, 'package.json'));
   if (npmInstall(folder).status !== 0) throw new Unavailable('npm could not install what it needs');
@@ -498,7 +510,7 @@ function runSuite({ suite, wrapper }) {
   const vitest = join(root, 'node_modules', 'vitest', 'vitest.mjs');
   const files = options.filesOf(suite);
   const args = ['run', '--config', 'test/interop/vitest.config.ts'];
-  args.push(...(files.length > 0 ? files : [`test/interop/${suite}`]), ...(options.words ? ['-t', options.words] : []));
+  args.push(...(files.length > 0 ? files : [pathOf(suite)]), ...(options.words ? ['-t', options.words] : []));
   const reporters = ['--reporter=default', '--reporter=json', `--outputFile.json=${file}`];
   const [command, ...before] = [...wrapper, process.execPath];
   // The JSON report lacks unhandled errors, and those of the hooks of a describe(). vitest writes them to stderr.

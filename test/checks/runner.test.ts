@@ -91,7 +91,7 @@ it('a change selects the tests of its folder', () => {
     'native/kernels/b.hpp',
     'README.md',
     'test/tidy.test.ts',
-    'test/interop/dns.test.ts',
+    'test/interop/agent/dns.test.ts',
   ];
   expect(testsOf(files)).toEqual(['test/core/wire/', 'test/core/kernels/', 'test/house/', 'test/tidy.test.ts']);
 });

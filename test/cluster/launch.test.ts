@@ -73,7 +73,7 @@ it.each(['--preserve-symlinks', '--preserve-symlinks-main'])(
   async (NODE_OPTIONS) => {
     const folder = new Folder();
     onTestFinished(() => folder.end());
-    folder.write('app.mjs', readText('test/interop/tools/app.mjs'));
+    folder.write('app.mjs', readText('test/interop/package/tools/app.mjs'));
     const program = folder.node(['app.mjs'], { NODE_OPTIONS });
     expect([await program.ended(), program.output]).toEqual([0, expect.stringContaining('500000 bytes from b')]);
   },

@@ -1,4 +1,4 @@
-// Which options need a key. test/interop/access.test.ts has the processes on a network.
+// Which options need a key. test/interop/limits/access.test.ts has the processes on a network.
 import { afterEach, expect, it, vi } from 'vitest';
 import { resolveOptions } from '../../src/cluster/input/resolve-options.ts';
 import { leafSettings } from '../../src/cluster/leaf/options.ts';

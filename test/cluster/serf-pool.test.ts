@@ -1,10 +1,10 @@
 // @module-tag long
-// The agents here are plain memberlist nodes with a Serf state. Real agents: test/interop/serf-pool.test.ts.
+// The agents here are plain memberlist nodes with a Serf state. Real agents: test/interop/peers/serf/pool.test.ts.
 import { Cluster } from 'hearsay';
 import { expect, test, vi } from 'vitest';
 import { encodeIntent, parseIntent, SERF_VERSIONS } from '../../src/core/wire/serf.ts';
 import { nextEvent, startNode, TIMEOUT_MS, untilMembers } from '../helpers/clusters.ts';
-import { encode } from '../interop/msgpack.ts';
+import { encode } from '../interop/peers/msgpack.ts';
 
 const WAIT = { timeout: TIMEOUT_MS };
 

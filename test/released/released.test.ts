@@ -24,7 +24,7 @@ describe.each(RELEASES)('release %s', (commit) => {
     expect(await readMap(ROOT, pathOf('map.snapshot'))).toEqual(JSON.parse(read('map.expected.json')));
   });
 
-  // Guarantee release-2. test/interop/postgres-released.test.ts opens its tables.
+  // Guarantee release-2. test/interop/postgres/released.test.ts opens its tables.
   for (const kind of ['actors', 'alarms'].filter((one) => existsSync(pathOf(`${one}.handoff`)))) {
     it(`the handoff of its ${kind} opens whole`, async () => {
       expect(await readHandoff(ROOT, pathOf(`${kind}.handoff`), kind === 'alarms')).toEqual(

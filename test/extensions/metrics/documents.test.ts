@@ -39,7 +39,7 @@ test.each(['alerts.yml', 'grafana.json'])('%s asks only for metrics that exist',
 
 test('each alert fires in a scenario that promtool runs', () => {
   const all = (file, pattern) => new Set([...readText(file).matchAll(pattern)].map(([, name]) => name));
-  expect(all('test/interop/prometheus/alerts.test.yml', /alertname: (\w+)\n +exp_alerts:\n +- /g)).toEqual(
+  expect(all('test/interop/agent/prometheus/alerts.test.yml', /alertname: (\w+)\n +exp_alerts:\n +- /g)).toEqual(
     all('examples/monitoring/alerts.yml', /- alert: (\w+)/g),
   );
 });

@@ -1,0 +1,58 @@
+import { Cluster } from 'hearsay';
+import { expect, test } from 'vitest';
+import { bench, importRelease } from '../helpers/harness.ts';
+
+const { cleanup } = bench();
+const textOf = (bytes: Uint8Array): string => Buffer.from(bytes).toString();
+
+test.each([
+  ['INTEROP_PREVIOUS', 1],
+  ['INTEROP_PREVIOUS', 3],
+  ['INTEROP_RELEASED', 3],
+] as const)(
+  'a rolling upgrade of shard hosts and its rollback lose no state (%s, quorum %i)',
+  { timeout: 120_000 },
+  async (variable, quorum) => {
+    const released = await importRelease(variable);
+    const options = { bind: '127.0.0.1:0', profile: 'lan' } as const;
+    const client: Cluster = await released.Cluster.start({ name: 'client', ...options });
+    cleanup.add(() => client.stop());
+    let started = 0;
+    const start = async (version: typeof Cluster): Promise<Cluster> => {
+      const host = await version.start({ name: `h${started++}`, seeds: [client.self.address], ...options });
+      cleanup.add(() => host.stop());
+      host.shards('counters', {
+        quorum,
+        ...(version === Cluster && { minUptimeMs: 300 }),
+        gain: ({ state }) => new Map<string, number>(state && JSON.parse(textOf(state))),
+        answer: (counts, { key }) => counts.set(key, (counts.get(key) ?? 0) + 1).get(key),
+        lose: (counts) => JSON.stringify([...counts]),
+      });
+      return host;
+    };
+    const hosts = await Promise.all([0, 1, 2].map(() => start(released.Cluster)));
+    let isRolling = true;
+    const roll = async (): Promise<void> => {
+      for (const version of [Cluster, released.Cluster].flatMap((one) => [one, one, one])) {
+        const next = await start(version);
+        await next.shards('counters').settled();
+        hosts.push(next);
+        await hosts.shift()?.leave();
+      }
+      isRolling = false;
+    };
+    const increment = async (expected: number): Promise<void> => {
+      const calls = Array.from({ length: 200 }, (_, key) =>
+        client.shards('counters').ask(`${key}`, '', { timeoutMs: 30_000 }),
+      );
+      expect(new Set((await Promise.all(calls)).map(textOf))).toEqual(new Set([`${expected}`]));
+    };
+    let count = 0;
+    const load = async (): Promise<void> => {
+      while (isRolling) await increment(++count);
+    };
+    await increment(++count);
+    await Promise.all([roll(), load()]);
+    await increment(++count);
+  },
+);
