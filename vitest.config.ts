@@ -104,7 +104,6 @@ export default defineConfig({
           name: 'separate',
           include: SEPARATE,
           isolate: true,
-          // With any flag of V8, a member cannot use its code cache and takes half as long again to start.
           execArgv: ['--expose-gc'],
         },
       },

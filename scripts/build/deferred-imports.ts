@@ -5,14 +5,6 @@ import { join } from 'node:path';
 import type { Plugin } from 'esbuild';
 
 /**
- * A statement that imports nothing, but that file tracers follow. Next.js and others deploy only the files that they
- * find, and may choose another `#library` than Node does, so each one names the other.
- */
-export function traced(file: string): string {
-  return `() => import('./${file}');\n`;
-}
-
-/**
  * For a bundle in one file. esbuild would wrap each deferred module in a function, which turns its constants
  * into variables (scripts/build/constants.mjs).
  */
@@ -47,7 +39,7 @@ export const deferredModule: Plugin = {
       const folder = join(plugin.initialOptions.outdir as string, 'esm');
       mkdirSync(folder, { recursive: true });
       const text = `${loaders.join('')}export { ${loaders.map((_, index) => `load${index}`).join(', ')} };\n`;
-      writeFileSync(join(folder, 'deferred.js'), traced('library-cached.js') + text);
+      writeFileSync(join(folder, 'deferred.js'), text);
       writeFileSync(join(folder, 'deferred-static.js'), withStaticImports(text));
     });
   },

@@ -34,7 +34,7 @@ const tsc = spawnSync(process.execPath, [join(root, 'node_modules/typescript/bin
 if (tsc.status !== 0) process.exit(tsc.status ?? 1);
 
 const { lazyBuiltins } = await exportsOf(join(root, 'scripts/build/lazy-builtins.ts'));
-const { deferredModule, traced, withStaticImports } = await exportsOf(join(root, 'scripts/build/deferred-imports.ts'));
+const { deferredModule, withStaticImports } = await exportsOf(join(root, 'scripts/build/deferred-imports.ts'));
 const { withoutInternalMembers } = await exportsOf(join(root, 'scripts/build/internal-members.ts'));
 const esm = { format: 'esm' };
 const cjs = {
@@ -43,7 +43,10 @@ const cjs = {
   define: { 'import.meta.url': 'fileUrl' },
   banner: { js: "const fileUrl = require('node:url').pathToFileURL(__filename).href;" },
 };
-/** Piscina starts its threads from a separate file worker.js. In dist/cjs/worker.cjs the two are one file. */
+/**
+ * Piscina starts its threads from the file worker.js beside its own, and has no option for another. A bundled program
+ * copies dist/cjs/worker.cjs alone and under any name (docs/production.md), so the threads must start from that file.
+ */
 const piscinaInOneFile = {
   name: 'piscina in one file',
   setup(plugin) {
@@ -100,7 +103,7 @@ const socketIo = { plugins: [sharedClasses], external: ['socket.io-adapter'] };
 const bundles = [
   {
     ...esm,
-    entryPoints: { 'esm/library': 'src/index.ts' },
+    entryPoints: { 'esm/index': 'src/index.ts' },
     splitting: true,
     chunkNames: 'esm/part-[hash]',
     plugins: [lazyBuiltins, deferredModule],
@@ -156,7 +159,6 @@ const bundles = [
     external: ['@napi-rs/nice'],
     isCompact: true,
   },
-  { ...cjs, entryPoints: { 'cjs/worker-cached': 'src/cluster/code-cache/worker-cached.ts' } },
 ];
 const common = { absWorkingDir: root, outdir: dist, bundle: true, platform: 'node', target: 'node20.17' };
 const built = await Promise.all(
@@ -179,8 +181,6 @@ writeFileSync(
     ),
   ),
 );
-await writeEntry(built[0].metafile.outputs['dist/esm/library.js'].exports.join(', '));
-await recordCodeCache();
 renameImports();
 writeTypes([
   'index.d.ts',
@@ -203,31 +203,6 @@ for (const folder of [dist, modules]) {
 writeFileSync(stamp, '');
 utimesSync(stamp, began, began); // A source that was saved during the build must count as newer than the result.
 console.log(`dist: built in ${((Date.now() - began.getTime()) / 1000).toFixed(1)} s`);
-
-/** The ES entry leaves the choice to package.json: Node gets the library with its code cache, a bundler the modules. */
-async function writeEntry(names) {
-  const contents = `import library from './src/cluster/code-cache/library-cached.ts'; export const { ${names} } = library;`;
-  const files = { stdin: { contents, resolveDir: root }, outdir: undefined, outfile: 'dist/esm/library-cached.js' };
-  const footer = { js: traced('library.js') };
-  // An import keeps the original functions of node:fs when a test replaces them.
-  const importedFs = {
-    name: 'imported fs',
-    setup: (plugin) => plugin.onResolve({ filter: /^node:fs$/ }, () => ({ external: true })),
-  };
-  await build({ ...common, ...esm, ...files, footer, plugins: [importedFs, lazyBuiltins], logLevel: 'warning' });
-  writeFileSync(join(dist, 'esm/index.js'), `export { ${names} } from '#library';\n`);
-}
-
-/** The package works without the cache, so a build without a loopback interface only warns. */
-async function recordCodeCache() {
-  const outfile = join(root, 'out/record-code-cache.cjs');
-  const entryPoints = ['scripts/record-code-cache.ts'];
-  await build({ ...common, outdir: undefined, outfile, entryPoints, format: 'cjs', logLevel: 'warning' });
-  const env = Object.fromEntries(Object.entries(process.env).filter(([key]) => !/^(HEARSAY_|NODE_)/.test(key)));
-  const options = { env, encoding: 'utf8', timeout: 120_000, killSignal: 'SIGKILL' };
-  const { status, stderr } = spawnSync(process.execPath, [outfile, dist], options);
-  if (status !== 0) console.warn(`dist: no code cache was recorded, so members start more slowly\n${stderr}`);
-}
 
 /** The licences of all packages that are part of a bundle. */
 function licences(files) {

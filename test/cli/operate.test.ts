@@ -137,12 +137,12 @@ describe('commands for operators', () => {
 
 describe('what nobody asked for is not loaded', () => {
   it('importing hearsay loads no byte of the agent', () => {
-    const entries = ['./index.js', './library.js', './library-cached.js', './deferred.js'];
+    const entries = ['./index.js', './deferred.js'];
     const files = new Set(entries);
     for (const file of files) {
       const library = readText(`dist/esm/${file}`);
       expect(library).not.toContain('hearsay agent');
-      for (const name of importsOf(library)) if (!/^(node:|#deferred$|#library$)/.test(name)) files.add(name);
+      for (const name of importsOf(library)) if (!/^(node:|#deferred$)/.test(name)) files.add(name);
     }
     expect([...files].filter((name) => !name.startsWith('./part-'))).toEqual(entries);
   });

@@ -1,7 +1,7 @@
 import { MessageChannel, type MessagePort, receiveMessageOnPort, Worker } from 'node:worker_threads';
 import type { LinkCommand } from '../../core/calls/link-port.ts';
 import type { HandedLinks } from '../../core/driver/links/handed-links.ts';
-import { engineFile, workerFileProblem } from '../../core/pool/worker-file.ts';
+import { realPathOf, workerFileProblem } from '../../core/pool/worker-file.ts';
 import type { GossipEvent, MemberInfo } from '../../core/protocol/base/types.ts';
 import { HandedSocket } from '../../core/transport/handed-socket.ts';
 import { whenAborted, within } from '../../core/util/deadline.ts';
@@ -106,7 +106,7 @@ export class WorkerBridge implements Bridge {
     // The worker needs the loader from NODE_OPTIONS only if a layer is not plain JavaScript, such as one in TypeScript.
     const needsLoader = settings.layers.some(({ module }) => !/\.[cm]?js$/.test(module));
     const { port1: port, port2 } = new MessageChannel();
-    const worker = new Worker(engineFile(settings.workerFile), {
+    const worker = new Worker(realPathOf(settings.workerFile), {
       workerData: {
         hearsay: 'engine',
         port: port2,

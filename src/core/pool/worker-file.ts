@@ -1,5 +1,5 @@
 import { existsSync, realpathSync } from 'node:fs';
-import { fileURLToPath, pathToFileURL } from 'node:url';
+import { fileURLToPath } from 'node:url';
 
 /**
  * URL of the file from which hearsay's threads start, unless the option `workerFile` names another one. It is the empty
@@ -20,21 +20,10 @@ function findWorkerFile(): string {
 }
 
 /**
- * Returns the file from which an engine's thread starts. The package has a loader beside the worker file that uses V8's
- * code cache (cluster/code-cache/), and that loader is preferred. The worker file itself is used when it was copied
- * elsewhere without the loader, and on Bun and Deno.
- */
-export function engineFile(workerFile: string): URL {
-  const cached = new URL(workerFile.replace(/\/worker\.cjs$/, '/worker-cached.cjs'));
-  const isNode = !('bun' in process.versions || 'deno' in process.versions);
-  return pathToFileURL(realPathOf(isNode && existsSync(cached) ? cached : workerFile));
-}
-
-/**
  * Resolves the symbolic links in a file's path. Otherwise, under --preserve-symlinks, a thread that reaches the worker
  * file by two paths would load and run it twice.
  */
-export function realPathOf(file: URL | string): string {
+export function realPathOf(file: string): string {
   return realpathSync(fileURLToPath(file));
 }
 
