@@ -29,9 +29,9 @@ const SEPARATE = [
   'test/core/transport/proc-drops.test.ts',
 ];
 
-/** `make sweeps`: see test/helpers/sweep.ts. */
+/** `make rig NAME=sweeps`: see test/helpers/sweep.ts. */
 const isSweeping = process.env['HEARSAY_SWEEPS'] === '1';
-/** `make coverage`. Vitest can attribute code only to the sources that it has loaded itself. */
+/** `make rig NAME=coverage`. Vitest can attribute code only to the sources that it has loaded itself. */
 const isCovering = process.argv.includes('--coverage');
 
 const isLong = (source: string): boolean => /^\/\/ @module-tag long$/m.test(source);
@@ -72,7 +72,7 @@ export default defineConfig({
     env: { NODE_EXTRA_CA_CERTS: '' },
     experimental: { viteModuleRunner: isCovering, nodeLoader: false },
     coverage: { include: ['src/**/*.ts'], reporter: ['text-summary', 'html'], reportOnFailure: true },
-    server: { deps: { external: [/\/(dist|modules)\//] } },
+    server: { deps: { external: [/\/dist\//] } },
     setupFiles: ['test/helpers/setup.ts'],
     // These only end tests that hang, so they are long enough for a machine that is busy with other things.
     testTimeout: isSweeping ? 3_600_000 : 120_000,
@@ -83,7 +83,7 @@ export default defineConfig({
     passWithNoTests: false,
     tags: [
       { name: 'long', description: 'Tests that `make test` leaves to `make test-long`.' },
-      { name: 'sweep', description: 'Tests with a full form, which `make sweeps` runs.' },
+      { name: 'sweep', description: 'Tests with a full form, which `make rig NAME=sweeps` runs.' },
     ],
     projects: [
       {

@@ -1,4 +1,4 @@
-// `make actors`: durable increments beside plain UPDATEs, and the cost of many keys. --write puts the tables
+// `make bench NAME=actors`: durable increments beside plain UPDATEs, and the cost of many keys. --write puts the tables
 // into docs/performance.md.
 import { createRequire } from 'node:module';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -107,6 +107,8 @@ async function growth(cluster: Cluster): Promise<string> {
 const cluster = await Cluster.start({ name: 'host', bind: '127.0.0.1:0' });
 const lines = [...(await durable(cluster)), '', await growth(cluster), ''];
 await cluster.stop();
-lines.push(`Medians of ${ROUNDS} alternating rounds with ${IN_FLIGHT} calls in flight. ${methodLine('make actors')}`);
+lines.push(
+  `Medians of ${ROUNDS} alternating rounds with ${IN_FLIGHT} calls in flight. ${methodLine('make bench NAME=actors')}`,
+);
 console.log(lines.join('\n'));
 if (process.argv.includes('--write')) writeBetween('docs/performance.md', 'actors', lines);

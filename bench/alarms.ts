@@ -1,4 +1,4 @@
-// `make alarms`: the lateness and the cost of alarms on PostgreSQL.
+// `make bench NAME=alarms`: the lateness and the cost of alarms on PostgreSQL.
 // --write puts the table into docs/internals/figures.md.
 import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';
@@ -226,7 +226,7 @@ async function main(): Promise<void> {
       `| growth of the heap with ${count(PENDING)} pending, none due within an hour | ${heapMb > 0 ? `${heapMb.toFixed(1)} MB` : 'none'} |`,
       `| queries per second of that idle host | ${queries.toFixed(1)} |`,
       '',
-      `Each actor is loaded for its alarm. The burst is the median of ${ROUNDS} rounds, and each failure the worst. ${methodLine('make alarms')}`,
+      `Each actor is loaded for its alarm. The burst is the median of ${ROUNDS} rounds, and each failure the worst. ${methodLine('make bench NAME=alarms')}`,
     ];
     console.log(lines.join('\n'));
     if (process.argv.includes('--write')) writeBetween(pageOf('alarms'), 'alarms', lines);

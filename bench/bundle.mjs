@@ -5,8 +5,8 @@ import { keptConstants } from '../scripts/build/constants.mjs';
 const root = fileURLToPath(new URL('..', import.meta.url));
 
 /**
- * Bundles a TypeScript program of bench/ into one file, because Node 20 does not run TypeScript, and returns
- * the path. The code is told that it is in modules/core/kernels/. Otherwise it would not find the addon, and would
+ * Bundles a TypeScript program of bench/ into one file with inlined constants, as in the package, and returns
+ * the path. The code is told that it is in src/core/kernels/. Otherwise it would not find the addon, and would
  * measure only TypeScript.
  */
 export async function bundle(entry, name) {
@@ -19,9 +19,9 @@ export async function bundle(entry, name) {
     format: 'esm',
     platform: 'node',
     target: 'node20',
-    // This file finds the root from its own path. The same relative path is right for the bundle.
-    external: ['../../scripts/docs/markers.mjs'],
-    define: { 'import.meta.url': JSON.stringify(pathToFileURL(`${root}modules/core/kernels/${name}.js`).href) },
+    // This file finds the root from its own path.
+    external: [`${root}scripts/docs/markers.mjs`],
+    define: { 'import.meta.url': JSON.stringify(pathToFileURL(`${root}src/core/kernels/${name}.js`).href) },
     // As in the published package.
     plugins: [keptConstants()],
     logLevel: 'warning',

@@ -4,7 +4,7 @@
  * the engine with alternatives ("versus/..."), then the kernels one by one ("kernels/..."), with
  * the cases of `hearsay bench`.
  *
- *   node bench/main.mjs [--json FILE] [--write] [--filter TEXT]
+ *   scripts/run bench/main.mjs [--json FILE] [--write] [--filter TEXT]
  *
  * --json FILE    the results with the environment
  * --write        put the tables of PROGRAMS, "versus/maps" and "kernels" into the docs

@@ -1,4 +1,4 @@
-// `make shards-day`: three simulated hosts of actors with calls and alarms, which are replaced every half hour for a day.
+// `make bench NAME=shards-day`: three simulated hosts of actors with calls and alarms, which are replaced every half hour for a day.
 // The caller and a fourth host live throughout. Exits with 1 when the heap or the traffic grows.
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { type AlarmContext, actors, memoryStore } from '../src/extensions/actors/index.ts';

@@ -1,7 +1,7 @@
 // hearsay/socket.io beside @socket.io/redis-adapter, from the packed package. One of three server processes
 // emits to a room, and a client on each of the other two receives. Linux only; it needs `redis-server`.
 //
-//   make socket-io      --write puts the result into docs/performance.md
+//   make bench NAME=socket-io      --write puts the result into docs/performance.md
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { join } from 'node:path';
@@ -218,6 +218,6 @@ async function report(contenders: readonly Contender[]): Promise<string[]> {
         .reduce((sum, { wrong }) => sum + wrong, 0),
     ),
     '',
-    methodLine('make socket-io'),
+    methodLine('make bench NAME=socket-io'),
   ];
 }

@@ -31,6 +31,6 @@ jobs:
           cache: npm
       - if: runner.os == 'Windows'
         # The other tests need /bin/sh and POSIX signals.
-        run: choco install make --no-progress && make SHELL=bash build test-pure smoke && make SHELL=bash test-pure TAGS=long
+        run: choco install make --no-progress && make SHELL=bash build test-pure rig NAME=smoke && make SHELL=bash test-pure TAGS=long
       - if: runner.os != 'Windows'
-        run: make test test-long smoke
+        run: make test test-long rig NAME=smoke

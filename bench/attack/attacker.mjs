@@ -2,10 +2,10 @@
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { connect } from 'node:net';
-import { Keyring } from '../../modules/core/wire/keyring.js';
-import { PacketEnvelope } from '../../modules/core/wire/packet.js';
-import { StreamEnvelope } from '../../modules/core/wire/stream.js';
-import { systemNonces } from '../../modules/core/wire/crypto.js';
+import { Keyring } from '../../src/core/wire/keyring.ts';
+import { PacketEnvelope } from '../../src/core/wire/packet.ts';
+import { StreamEnvelope } from '../../src/core/wire/stream.ts';
+import { systemNonces } from '../../src/core/wire/crypto.ts';
 import { options, serve } from '../../scripts/helpers/process.mjs';
 
 class Attacker {

@@ -1,10 +1,10 @@
 // The limits for the cost of an attack, and the table with the measured cost.
-import { EVENT_LIMITS } from '../../modules/cluster/runtime/event-outbox.js';
-import { STREAM_BYTES_MAX } from '../../modules/core/driver/stream-budget.js';
-import { lan } from '../../modules/core/protocol/base/config.js';
-import { WAITING_BYTES_MAX } from '../../modules/core/protocol/sync/merger.js';
-import { STREAM_LIMITS } from '../../modules/core/wire/stream-limits.js';
-import { SYNC_BYTES_MAX } from '../../modules/core/wire/sync-message.js';
+import { EVENT_LIMITS } from '../../src/cluster/runtime/event-outbox.ts';
+import { STREAM_BYTES_MAX } from '../../src/core/driver/stream-budget.ts';
+import { lan } from '../../src/core/protocol/base/config.ts';
+import { WAITING_BYTES_MAX } from '../../src/core/protocol/sync/merger.ts';
+import { STREAM_LIMITS } from '../../src/core/wire/stream-limits.ts';
+import { SYNC_BYTES_MAX } from '../../src/core/wire/sync-message.ts';
 
 const MIB = 2 ** 20;
 const MEMBERS_MAX = lan({ name: 'a', address: { ip: new Uint8Array(4), port: 1 } }).membersMax;

@@ -20,7 +20,7 @@ const BACKENDS = ['native', 'js'];
 const HELP = `Attacks a cluster of real processes on this machine while members join and crash and write into a replicated map.
 Shows what each attacker spent and what the cluster paid. The exit code is 1 when something costs more than it may. Loopback only.
 
-  make attack ARGS="[ATTACK...] [--backend native|js] [--short]"
+  make rig NAME=attack ARGS="[ATTACK...] [--backend native|js] [--short]"
 
   ATTACK      ${ATTACKS.join(', ')}; default all
   --backend   kernels of the cluster; default first native, then js
@@ -78,7 +78,7 @@ async function run({ attacks, by, backend }, { profile, seconds, patienceMs }) {
   const attack = async () => {
     const totals = { packets: 0, bytes: 0, connections: 0, seconds: 0, packetsHeard: 0, bytesHeard: 0 };
     for (const name of attacks) {
-      const attacker = await startProcess(new URL('attacker.mjs', import.meta.url), { ...attackerOptions, attack: name });
+      const attacker = await startProcess(new URL('attacker.mjs', import.meta.url), { ...attackerOptions, attack: name }, process.execArgv);
       setPriority(attacker.pid, ATTACKER_NICE);
       const spent = await attacker.call('attack', seconds);
       for (const key of Object.keys(totals)) totals[key] += spent[key];
@@ -108,7 +108,7 @@ for (const [i, one] of runs.entries()) {
   const name = `${one.attacks.join(', ')} by ${one.by}, ${one.backend}`;
   console.log(`${i + 1}/${runs.length} ${name}: ${verdict.length === 0 ? 'held' : `MISSED ${verdict.join('; ')}`}`);
 }
-const method = methodLine(`make attack${process.argv.length > 2 ? ` ARGS="${process.argv.slice(2).join(' ')}"` : ''}`);
+const method = methodLine(`make rig NAME=attack${process.argv.length > 2 ? ` ARGS="${process.argv.slice(2).join(' ')}"` : ''}`);
 const lines = table(results, method);
 console.log(`\n${lines.join('\n')}`);
 const bad = results.filter((result) => missed(result).length > 0).length;

@@ -3,7 +3,7 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import { BroadcastChannel } from 'node:worker_threads';
 import { Cluster } from 'hearsay';
-import { CHANNEL } from '../cluster/loop-delay.mjs';
+import { CHANNEL } from './loop-delay.mjs';
 import { options, serve } from '../../scripts/helpers/process.mjs';
 
 /** How often the memory of the process is measured, ms. */

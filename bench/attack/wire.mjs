@@ -1,7 +1,7 @@
 // Messages of an attacker, made with the encoders of the library.
 import { randomFillSync } from 'node:crypto';
-import { encodeCompound } from '../../modules/core/wire/compound.js';
-import { encodeAlive, encodeNodeState, encodePing, encodePushPullHeader, pingSource } from '../../modules/core/wire/messages.js';
+import { encodeCompound } from '../../src/core/wire/compound.ts';
+import { encodeAlive, encodeNodeState, encodePing, encodePushPullHeader, pingSource } from '../../src/core/wire/messages.ts';
 
 const VERSIONS = Uint8Array.of(1, 5, 2, 0, 0, 0);
 const NOBODY = { addr: Uint8Array.of(127, 100, 0, 1), port: 9 };

@@ -4,7 +4,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { startProcess } from '../../scripts/helpers/process.mjs';
 
 /** Measures how long the engine's thread of a member stands still. */
-const LOOP_DELAY = new URL('../cluster/loop-delay.mjs', import.meta.url).href;
+const LOOP_DELAY = new URL('./loop-delay.mjs', import.meta.url).href;
 const MEMBERS = 4;
 const JOINS_PER_GUEST = 4;
 const LOOK_MS = 50;

@@ -1,4 +1,4 @@
-// `make calls`: calls to another process over loopback, beside undici. --write puts the table into
+// `make bench NAME=calls`: calls to another process over loopback, beside undici. --write puts the table into
 // docs/performance.md.
 import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';
@@ -70,7 +70,7 @@ const lines = [
   `|---|${'--:|'.repeat(Object.keys(LOADS).length)}`,
   ...pairs.map(({ name, cells }) => `| ${name} | ${cells.join(' | ')} |`),
   '',
-  `Calls per second, and CPU time per call of both processes. Medians of ${ROUNDS} rounds. ${methodLine('make calls')}`,
+  `Calls per second, and CPU time per call of both processes. Medians of ${ROUNDS} rounds. ${methodLine('make bench NAME=calls')}`,
 ];
 console.log(lines.join('\n'));
 if (process.argv.includes('--write')) writeBetween('docs/performance.md', 'calls', lines);

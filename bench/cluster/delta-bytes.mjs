@@ -1,7 +1,7 @@
 // Bytes of one periodic exchange between two members of a cluster of 10,000: delta push-pull compared with
 // memberlist's full exchange.
 //
-//   node bench/cluster/delta-bytes.mjs [--write] [--json FILE]     needs `make build`
+//   scripts/run bench/cluster/delta-bytes.mjs [--write] [--json FILE]     needs `make build`
 //
 // It uses two engines in virtual time (hearsay/sim), so the bytes are the same on every machine and with both
 // backends. It counts the messages on the stream before label, encryption and TCP. The full exchange also
@@ -15,8 +15,8 @@ import { writeFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { Simulation } from '../../dist/esm/sim.js';
-import { Prng } from '../../modules/core/util/prng.js';
-import { encodeNodeState, encodePushPullHeader } from '../../modules/core/wire/messages.js';
+import { Prng } from '../../src/core/util/prng.ts';
+import { encodeNodeState, encodePushPullHeader } from '../../src/core/wire/messages.ts';
 import { commit } from '../../scripts/docs/markers.mjs';
 
 const { values } = parseArgs({ options: { write: { type: 'boolean', default: false }, json: { type: 'string' } } });

@@ -1,4 +1,4 @@
-// `make discovery-speed`: the agent beside Consul, and registry.fetch beside fetch. Exits with 1 when a limit is missed.
+// `make bench NAME=discovery-speed`: the agent beside Consul, and registry.fetch beside fetch. Exits with 1 when a limit is missed.
 // Linux only: it runs in network and PID namespaces of its own, so the programs take their usual ports and end with it.
 import { execFileSync, fork, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
@@ -34,7 +34,7 @@ const MAIN_ROWS = [
   'RSS of the agent that served the reads, MB',
 ];
 
-const { only, build, write, inside } = new Command('make discovery-speed')
+const { only, build, write, inside } = new Command('make bench NAME=discovery-speed')
   .addOption(new Option('--only <pattern>', 'run the rows whose title matches').conflicts('write'))
   .option('--build <folder>', 'measure the dist/ of another checkout', (folder) => resolve(folder), ROOT)
   .option('--write', 'put the result into docs/performance.md and docs/internals/figures.md')
@@ -111,7 +111,7 @@ if (ROWS.some(({ title }) => isWanted(title))) await compareAgents();
 const fetchTitle = '`registry.fetch`, beside plain `fetch` instead of Consul: CPU of the caller, µs';
 if (isWanted(fetchTitle)) await compareFetch(fetchTitle);
 print(
-  `\nMedians of ${ROUNDS} alternating rounds, after a warm-up. "Cold" is the ratio in a row's first round. ${methodLine('make discovery-speed')}`,
+  `\nMedians of ${ROUNDS} alternating rounds, after a warm-up. "Cold" is the ratio in a row's first round. ${methodLine('make bench NAME=discovery-speed')}`,
 );
 console.log(`missed: ${missed.join('; ') || 'nothing'}`);
 if (write) writeByRows('discovery-speed', lines, (title) => !MAIN_ROWS.includes(title));

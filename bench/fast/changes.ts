@@ -1,6 +1,6 @@
 // What each kind of change costs, in virtual time.
 //
-//   make changes ARGS="--members 1000"      --write puts the result into docs/internals/figures.md
+//   make bench NAME=changes ARGS="--members 1000"      --write puts the result into docs/internals/figures.md
 
 import { Command } from 'commander';
 import { pageOf } from '../../scripts/docs/figure-pages.ts';
@@ -8,7 +8,7 @@ import { originLine, writeBetween } from '../../scripts/docs/markers.mjs';
 import { integer } from '../../src/cli/options.ts';
 import { type ChangeReport, runChangeTrial } from '../../src/lab/sim/trial/change-trial.ts';
 
-const { members, write } = new Command('make changes')
+const { members, write } = new Command('make bench NAME=changes')
   .option('--members <count>', 'members', integer(10, 5000), 1000)
   .option('--write', 'put the result into docs/internals/figures.md')
   .parse()
@@ -40,7 +40,7 @@ const lines = [
   row('idle, packets per second', ({ idlePackets }) => idlePackets.toFixed(1)),
   row('all open a registry at once, until idle again', ({ settleMs }) => `${settleMs / 1000} s`),
   '',
-  originLine(`make changes ARGS="--members ${members}"`),
+  originLine(`make bench NAME=changes ARGS="--members ${members}"`),
 ];
 console.log(lines.join('\n'));
 if (write) writeBetween(pageOf('changes'), 'changes', lines);

@@ -1,6 +1,6 @@
 // Failure detection on sockets, beside the simulator and memberlist. Each run is a process of its own.
 //
-//   make detection ARGS="--nodes 5,100 --runs 3"      --write puts the result into docs/performance.md
+//   make bench NAME=detection ARGS="--nodes 5,100 --runs 3"      --write puts the result into docs/performance.md
 //
 // Exits with 1 after a false or a missing dead declaration, or when one failure takes a second to be known. --gate
 // runs only that claim, at the largest size.
@@ -121,6 +121,6 @@ if (sizes.includes(RACK.nodes) && largest > RACK.nodes) lines.push(rowOf(RACK.no
 if (largest >= 200) for (const share of [0.01, 0.1]) lines.push(rowOf(largest, Math.round(largest * share)));
 const jsNodes = Math.min(largest, Number(values['js-nodes']));
 lines.push(rowOf(jsNodes, Math.ceil(jsNodes / 100), undefined, 'js'));
-lines.push(...idle, '', methodLine(`make detection ARGS="--nodes ${values.nodes} --runs ${values.runs}"`));
+lines.push(...idle, '', methodLine(`make bench NAME=detection ARGS="--nodes ${values.nodes} --runs ${values.runs}"`));
 console.log(lines.join('\n'));
 if (values.write) writeBetween('docs/performance.md', 'detection', lines);

@@ -1,7 +1,7 @@
 // The fast profile in simulation: its results, the value of each of its parts, and its cost. With LAN
 // latencies (0.2 ms and a tail of 0.3 ms one way) in virtual time.
 //
-//   node bench/fast/experiments.mjs [--part targets,ablation,faults] [--nodes 1000,5000,10000]
+//   scripts/run bench/fast/experiments.mjs [--part targets,ablation,faults] [--nodes 1000,5000,10000]
 //                                   [--json FILE]
 //
 // Needs `make build`.
@@ -128,7 +128,7 @@ function main() {
     }
     const { lines, rows } = PARTS[part](sizes);
     results[part] = rows;
-    console.log(`Simulation, seed 1. ${methodLine(`node bench/fast/experiments.mjs --part ${part} --nodes ${values.nodes}`)}`);
+    console.log(`Simulation, seed 1. ${methodLine(`scripts/run bench/fast/experiments.mjs --part ${part} --nodes ${values.nodes}`)}`);
   }
   if (values.json) writeFileSync(values.json, `${JSON.stringify(results, undefined, 1)}\n`);
 }

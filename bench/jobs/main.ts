@@ -1,4 +1,4 @@
-// `make jobs`: hearsay/jobs beside requests to a queue group of NATS, over loopback. Linux only; it starts
+// `make bench NAME=jobs`: hearsay/jobs beside requests to a queue group of NATS, over loopback. Linux only; it starts
 // `nats-server`. This process is the sender. --write puts the table into docs/performance.md.
 import assert from 'node:assert/strict';
 import { type ChildProcess, fork } from 'node:child_process';
@@ -147,7 +147,7 @@ const lines = [
   '|---|--:|--:|--:|',
   ...rows,
   '',
-  `Empty jobs show their rate, and their CPU time in all processes. Medians of ${ROUNDS} rounds, and of ${SLOW_ROUNDS} for the backlog; the slowest of ${SLOW_ROUNDS} kills. Only hearsay encrypts. ${methodLine('make jobs')}`,
+  `Empty jobs show their rate, and their CPU time in all processes. Medians of ${ROUNDS} rounds, and of ${SLOW_ROUNDS} for the backlog; the slowest of ${SLOW_ROUNDS} kills. Only hearsay encrypts. ${methodLine('make bench NAME=jobs')}`,
 ];
 console.log(lines.join('\n'));
 if (process.argv.includes('--write')) writeBetween('docs/performance.md', 'jobs', lines);

@@ -1,4 +1,4 @@
-// A worker of `make jobs`: NAME NATS_PORT SEED SLOWNESS
+// A worker of `make bench NAME=jobs`: NAME NATS_PORT SEED SLOWNESS
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type Job, openQueues, SLOTS } from './queues.ts';
 

@@ -1,6 +1,6 @@
-// `make leaves`: what leaves cost, and whether they get everything (docs/internals/leaves.md).
+// `make bench NAME=leaves`: what leaves cost, and whether they get everything (docs/internals/leaves.md).
 //
-//   node bench/leaves/main.mjs [--core 1000] [--leaves 100000] [--only rest,sockets,simulated]
+//   scripts/run bench/leaves/main.mjs [--core 1000] [--leaves 100000] [--only rest,sockets,simulated]
 //
 // Exit code 1 when a figure is beyond its limit. The large run needs 8 GB and some minutes.
 import { parseArgs } from 'node:util';
@@ -72,7 +72,7 @@ function report(title, rows) {
     lines.push(`| ${name} | ${value > limit ? `**${text}**` : text} | ${limit === undefined ? '' : `${limit} ${unit}`.trim()} |`);
   }
   console.log(`${lines.join('\n')}\n`);
-  const command = `make leaves ARGS="--core ${values.core} --leaves ${values.leaves} --only ${values.only}"`;
+  const command = `make bench NAME=leaves ARGS="--core ${values.core} --leaves ${values.leaves} --only ${values.only}"`;
   console.log(methodLine(command));
 }
 

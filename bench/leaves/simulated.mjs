@@ -1,9 +1,9 @@
 // Core members and leaves in virtual time. Core members are whole engines, with probes, gossip and their own
 // verdicts about who is dead. Leaves are the state machines of production, each with its own timers. Packets
 // take 0.2 ms and more, and 1 % of them are lost.
-import { LATENCY, Simulation } from '../../modules/lab/sim/index.js';
-import { bytesOf, textOf } from '../../modules/core/util/bytes.js';
-import { Prng } from '../../modules/core/util/prng.js';
+import { LATENCY, Simulation } from '../../src/lab/sim/index.ts';
+import { bytesOf, textOf } from '../../src/core/util/bytes.ts';
+import { Prng } from '../../src/core/util/prng.ts';
 
 const LOSS = 0.01;
 /** Longer than any other packet for a leaf, so that copies can be counted. */

@@ -1,7 +1,7 @@
-// `make overlay`: how broadcasts reach all members, against the limits in GATES
+// `make bench NAME=overlay`: how broadcasts reach all members, against the limits in GATES
 // (docs/internals/broadcast.md, docs/internals/leaves.md).
 //
-//   node bench/overlay/main.mjs [--nodes 1000,10000] [--seeds 8] [--engines 1000] [--only full|partial]
+//   scripts/run bench/overlay/main.mjs [--nodes 1000,10000] [--seeds 8] [--engines 1000] [--only full|partial]
 //                               [--json FILE]
 //
 // --only: members that know all others, or those that know only a few. Without it, both.
@@ -87,7 +87,7 @@ await Promise.all(Array.from({ length: availableParallelism() }, work));
 let isFine = results.every(({ account }) => unexplained(account) === 0 && account.twice === 0 && account.wrongReports === 0);
 const tables = results.map((result) => ({ ...result, lines: tableOf(result) }));
 for (const { lines } of tables) console.log(`${lines.join('\n')}\n`);
-const method = methodLine(`make overlay ARGS="${process.argv.slice(2).join(' ')}"`);
+const method = methodLine(`make bench NAME=overlay ARGS="${process.argv.slice(2).join(' ')}"`);
 console.log(method);
 if (values.json) {
   const plain = results.map(({ kind, size, readings, account }) => ({ kind, size, account, readings: Object.fromEntries(readings) }));

@@ -1,8 +1,8 @@
 // A cluster of engines in the simulator of hearsay, with the same methods as LightCluster.
-import { HEADER, ROW } from '../../modules/core/kernels/layout.js';
-import { Simulation } from '../../modules/lab/sim/index.js';
-import { Prng } from '../../modules/core/util/prng.js';
-import { STATUS } from '../../modules/core/wire/constants.js';
+import { HEADER, ROW } from '../../src/core/kernels/layout.ts';
+import { Simulation } from '../../src/lab/sim/index.ts';
+import { Prng } from '../../src/core/util/prng.ts';
+import { STATUS } from '../../src/core/wire/constants.ts';
 
 /** Delays that a packet may have, each as likely. */
 const DELAYS = 100;

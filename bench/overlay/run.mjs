@@ -1,6 +1,6 @@
 // Measures one cluster size with one seed, in a thread of its own: see main.mjs.
 import { isMainThread, parentPort, workerData } from 'node:worker_threads';
-import { Prng } from '../../modules/core/util/prng.js';
+import { Prng } from '../../src/core/util/prng.ts';
 import { LightCluster } from '../../scripts/overlay/light.mjs';
 import { RealCluster } from './real.mjs';
 

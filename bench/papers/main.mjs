@@ -1,5 +1,4 @@
-// Start of `make papers`. It bundles bench/papers/run.ts first, because Node 20 does not run TypeScript. That
-// file has the options.
+// Start of `make bench NAME=papers`. bench/papers/run.ts has the options.
 import { fileURLToPath } from 'node:url';
 import { bundle } from '../bundle.mjs';
 

@@ -1,7 +1,7 @@
 /**
- * `make papers`: published numbers beside ours.
+ * `make bench NAME=papers`: published numbers beside ours.
  *
- *   node bench/papers/main.mjs [--only NAME] [--small] [--json FILE] [--write]
+ *   scripts/run bench/papers/main.mjs [--only NAME] [--small] [--json FILE] [--write]
  *
  * --only NAME   one experiment (or the environment variable PAPER)
  * --small       few repetitions, as in the test suite; figures are rough
@@ -27,7 +27,7 @@ if (values.only !== '' && !EXPERIMENTS.some(({ name }) => name === values.only))
   refuse(`expected one of ${EXPERIMENTS.map(({ name }) => name).join(', ')}, got ${JSON.stringify(values.only)}`);
 }
 const chosen = values.only === '' ? EXPERIMENTS : [experimentOf(values.only)];
-const command = `make papers${values.only === '' ? '' : ` PAPER=${values.only}`}`;
+const command = `make bench NAME=papers${values.only === '' ? '' : ` PAPER=${values.only}`}`;
 const threads = availableParallelism();
 const pool = new Piscina({
   filename: resolve('out/bench/papers-worker.mjs'),
@@ -95,7 +95,7 @@ async function run(experiment: AnyExperiment): Promise<(typeof done)[number]> {
   for (const line of report.lines ?? []) process.stdout.write(`  ${line}\n`);
   process.stdout.write(pc.dim(`  ${jobs.length} jobs in ${seconds} s\n\n`));
   if (values.write) {
-    const where = methodLine(`make papers PAPER=${name}`);
+    const where = methodLine(`make bench NAME=papers PAPER=${name}`);
     keep(name, { where, rows: report.rows, data: report.data });
   }
   return { name, title, seconds, report };

@@ -1,4 +1,4 @@
-// `make isolation`: what one troubled receiver does to the others. Four processes of the packaged build, each in a
+// `make bench NAME=isolation`: what one troubled receiver does to the others. Four processes of the packaged build, each in a
 // network namespace. Exits with 1 when a limit is missed. --write puts the table into docs/internals/figures.md, and
 // --fault TEXT runs only the faults whose names contain it.
 import { mkdtempSync, rmSync } from 'node:fs';
@@ -132,7 +132,7 @@ const goneMs = await inCluster(rotationMs);
 if (goneMs >= ROTATION_MS_MAX) process.exitCode = 1;
 lines.push(
   '',
-  `Ten messages of each kind per second, in the first ${LOAD.seconds} s of the fault. Behind ${BACKLOG.toLocaleString('en')} messages to a slow listener, a killed instance leaves the rotation after ${goneMs} ms. ${methodLine('make isolation')}`,
+  `Ten messages of each kind per second, in the first ${LOAD.seconds} s of the fault. Behind ${BACKLOG.toLocaleString('en')} messages to a slow listener, a killed instance leaves the rotation after ${goneMs} ms. ${methodLine('make bench NAME=isolation')}`,
 );
 console.log(lines.join('\n'));
 if (values.write) writeBetween(pageOf('isolation'), 'isolation', lines);

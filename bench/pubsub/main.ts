@@ -1,4 +1,4 @@
-// `make pubsub`: topics beside Redis pub/sub and core NATS, over loopback. Linux only; it starts `redis-server` and
+// `make bench NAME=pubsub`: topics beside Redis pub/sub and core NATS, over loopback. Linux only; it starts `redis-server` and
 // `nats-server`. --write puts the table into docs/performance.md, and its broadcasts into docs/internals/figures.md.
 //
 //   [--processes 3,12] [--bytes 100,2000,16000] [--rounds 3] [--buses publish,Redis,NATS,broadcast,unacked] [--write]
@@ -127,7 +127,7 @@ const lines = [
   `|---|${'--:|'.repeat(buses.length)}`,
   ...rows,
   '',
-  `CPU time is per message, for all processes and the broker. Medians of ${rounds} rounds of ${ROUND_MS} ms, after ${WARM_UP_ROUNDS} rounds of warm-up, with ${SETTLE_MS} ms between rounds. ${methodLine('make pubsub')}`,
+  `CPU time is per message, for all processes and the broker. Medians of ${rounds} rounds of ${ROUND_MS} ms, after ${WARM_UP_ROUNDS} rounds of warm-up, with ${SETTLE_MS} ms between rounds. ${methodLine('make bench NAME=pubsub')}`,
 ];
 console.log(lines.join('\n'));
 const columnsOf = (...wanted: string[]): number[] => buses.flatMap((bus, i) => (wanted.includes(bus) ? i + 1 : []));

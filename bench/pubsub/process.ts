@@ -1,4 +1,4 @@
-// One process of `make pubsub`:  process.ts INDEX COUNT ADDRESSES.
+// One process of `make bench NAME=pubsub`:  process.ts INDEX COUNT ADDRESSES.
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';

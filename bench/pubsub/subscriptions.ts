@@ -1,6 +1,6 @@
 // The memory of 100,000 subscriptions, and the CPU time of a message beside them:
 //
-//   node --expose-gc --import ./scripts/typescript.mjs bench/pubsub/subscriptions.ts
+//   scripts/run --expose-gc bench/pubsub/subscriptions.ts
 import { fork } from 'node:child_process';
 import { once } from 'node:events';
 import { Cluster } from 'hearsay';

@@ -1,5 +1,5 @@
 // What setJson(), publishJson() and send() cost in this build and in another, by default the last release:
-//   node --import ./scripts/typescript.mjs bench/release/main.ts [FOLDER OF THE OTHER BUILD]
+//   scripts/run bench/release/main.ts [FOLDER OF THE OTHER BUILD]
 // Each figure is the median of several rounds, in which the builds take turns. CPU time is that of both processes.
 import { type ChildProcess, execFileSync, fork } from 'node:child_process';
 import { once } from 'node:events';

@@ -1,6 +1,6 @@
 // A cluster forms as fast as its members start, beside memberlist: membership only, default options. Needs Go and Linux.
 //
-//   make forming ARGS="--members 50,100"      --write puts the result into docs/performance.md
+//   make bench NAME=forming ARGS="--members 50,100"      --write puts the result into docs/performance.md
 import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
 import { resolve } from 'node:path';
@@ -25,7 +25,7 @@ interface Run {
   readonly deaths: number;
 }
 
-const { members, limit, build, write } = new Command('make forming')
+const { members, limit, build, write } = new Command('make bench NAME=forming')
   .option('--members <counts>', 'cluster sizes', (text) => text.split(',').map((one) => integer(2, 5000)(one)), SIZES)
   .option('--limit <seconds>', 'after which a run is ended', integer(1, 600), LIMIT_S)
   .addOption(buildOption())

@@ -1,6 +1,6 @@
 // The founding scenario on real sockets: members in three zones, one instance each, default timers.
 //
-//   make services ARGS="--instances 100"      --write puts the result into docs/performance.md
+//   make bench NAME=services ARGS="--instances 100"      --write puts the result into docs/performance.md
 import { readFileSync } from 'node:fs';
 import { setTimeout as pause } from 'node:timers/promises';
 import { Command, Option } from 'commander';

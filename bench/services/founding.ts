@@ -1,6 +1,6 @@
 // The founding scenario in hearsay/sim: members in three zones, one instance each, all register at once.
 //
-//   make founding ARGS="--members 1000"      --write puts the result into docs/internals/figures.md
+//   make bench NAME=founding ARGS="--members 1000"      --write puts the result into docs/internals/figures.md
 import { parseArgs } from 'node:util';
 import { Simulation } from 'hearsay/sim';
 import { pageOf } from '../../scripts/docs/figure-pages.ts';
@@ -54,7 +54,7 @@ const lines = [
   `| a crashed instance is gone everywhere | ${goneMs} ms |`,
   `| a new instance is listed everywhere | ${newMs} ms |`,
   '',
-  `The first row takes ${seconds} s of CPU time and ${gigabytes} GB to simulate. ${originLine(`make founding ARGS="--members ${count}"`)}`,
+  `The first row takes ${seconds} s of CPU time and ${gigabytes} GB to simulate. ${originLine(`make bench NAME=founding ARGS="--members ${count}"`)}`,
 ];
 console.log(lines.join('\n'));
 if (values.write) writeBetween(pageOf('founding'), 'founding', lines);

@@ -13,9 +13,9 @@ const MEMBERS_PER_PROCESS = 125;
 const THIS_BUILD = fileURLToPath(new URL('../..', import.meta.url));
 
 /** The command that repeats this run. */
-export function commandOf(target: string): string {
+export function commandOf(name: string): string {
   const args = process.argv.slice(2).filter((arg) => arg !== '--write');
-  return args.length > 0 ? `make ${target} ARGS="${args.join(' ')}"` : `make ${target}`;
+  return `make bench NAME=${name}${args.length > 0 ? ` ARGS="${args.join(' ')}"` : ''}`;
 }
 
 export const buildOption = (): Option =>

@@ -1,4 +1,4 @@
-// `make many-maps`: two members on loopback with 10, 100 and 1,000 maps. Each size runs in a process of its own.
+// `make bench NAME=many-maps`: two members on loopback with 10, 100 and 1,000 maps. Each size runs in a process of its own.
 import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';

@@ -1,6 +1,6 @@
 // Maps in use, in virtual time: their size after a week, the time of a write, and the cost of steady writers.
 //
-//   make maps      --write puts the result into docs/internals/figures.md
+//   make bench NAME=maps      --write puts the result into docs/internals/figures.md
 
 import { fileURLToPath } from 'node:url';
 import { Command } from 'commander';
@@ -18,7 +18,7 @@ const DEPLOY_MS = 6 * HOUR_MS;
 /** Membership is slowed down, because a week of heartbeats takes long and does not concern the maps. */
 const QUIET = { probeIntervalMs: 30_000, gossipIntervalMs: 5000, pushPullIntervalMs: 0 };
 
-const { days, build, write } = new Command('make maps')
+const { days, build, write } = new Command('make bench NAME=maps')
   .option('--days <count>', 'simulated days', integer(1, 365), 7)
   .option('--build <folder>', 'measure the dist/ of another checkout', fileURLToPath(new URL('../..', import.meta.url)))
   .option('--write', 'put the result into docs/internals/figures.md')
@@ -134,7 +134,7 @@ const lines = [
   `| 50 members, ten times a second | ${steadyWriters(50, 10)} |`,
   `| 50 members, once a second | ${steadyWriters(50, 1)} |`,
   '',
-  originLine('make maps'),
+  originLine('make bench NAME=maps'),
 ];
 console.log(lines.join('\n'));
 if (write) writeBetween(pageOf('maps-in-use'), 'maps-in-use', lines);

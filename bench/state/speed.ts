@@ -1,4 +1,4 @@
-// `make map-speed`: a replicated map beside what a program would do without one, a Map in each process that Redis keeps
+// `make bench NAME=map-speed`: a replicated map beside what a program would do without one, a Map in each process that Redis keeps
 // current. Only hearsay encrypts. Linux only; it starts `redis-server`. Exits with 1 when a limit is missed.
 import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';
@@ -52,7 +52,7 @@ interface Load {
   readonly bytes: number;
 }
 
-const { only, build, write } = new Command('make map-speed')
+const { only, build, write } = new Command('make bench NAME=map-speed')
   .addOption(new Option('--only <part>', 'run one part').choices(['steady', 'large', 'twelve']).conflicts('write'))
   .option('--build <folder>', 'measure the dist/ of another checkout', fileURLToPath(new URL('../..', import.meta.url)))
   .option('--write', 'put the result into docs/performance.md and docs/internals/figures.md')
@@ -224,7 +224,7 @@ for (const { title, values: pair, limits = [], growthMax } of rows) {
 }
 lines.push(
   '',
-  `Rows of writes are medians of ${ROUNDS} alternating rounds, after a warm-up. ${methodLine('make map-speed')}`,
+  `Rows of writes are medians of ${ROUNDS} alternating rounds, after a warm-up. ${methodLine('make bench NAME=map-speed')}`,
 );
 console.log(`${lines.join('\n')}\nmissed: ${missed.join('; ') || 'nothing'}`);
 if (write) writeByRows('map-speed', lines, (title) => rows.some((row) => row.title === title && row.isRead));

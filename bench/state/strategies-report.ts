@@ -59,7 +59,7 @@ function methodOf({ where, rows }: Results): string[] {
   const commits = [...new Set(rows.map(({ commit }) => commit))].join(', ');
   return [
     `${where.cpu}, ${where.cores} cores (load ${where.load} at the start of the last piece), ${where.platform}, Node ${where.node}, commit ${commits}, ${where.date}. ` +
-      'Command: `node bench/state/strategies.mjs`, in pieces; then `--write`.',
+      'Command: `make bench NAME=strategies`, in pieces; then `--write`.',
   ];
 }
 

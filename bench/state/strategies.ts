@@ -2,7 +2,7 @@
  * The cost of comparing two stores, for each strategy and for different sizes of state and numbers of
  * differences.
  *
- *   node bench/state/strategies.mjs [--sizes 1000,10000,100000,1000000]
+ *   scripts/run bench/state/strategies.mjs [--sizes 1000,10000,100000,1000000]
  *                                   [--strategies NAME,...] [--shapes fresh,spread,empty]
  *                                   [--writers] [--million] [--results FILE] [--write]
  *
@@ -82,7 +82,7 @@ else {
 }
 
 function commandLine(): string {
-  return `node bench/state/strategies.mjs ${process.argv.slice(2).join(' ')}`.trim();
+  return `make bench NAME=strategies ARGS="${process.argv.slice(2).join(' ')}"`;
 }
 
 function measure(size: number, shape: Shape): void {

@@ -1,7 +1,7 @@
-// `make zones`: what a cluster of three zones costs on the lines between them, and what it survives, in
+// `make bench NAME=zones`: what a cluster of three zones costs on the lines between them, and what it survives, in
 // virtual time.
 //
-//   node bench/zones/main.mjs [--members 1000] [--part zones|flat|memberlist|faults]
+//   scripts/run bench/zones/main.mjs [--members 1000] [--part zones|flat|memberlist|faults]
 //
 // Needs `make build`. Three clusters are compared: with zones, without them, and of members that send only
 // what memberlist sends. Exit code 1 when a figure misses its limit. --part measures only this part, and
@@ -86,7 +86,7 @@ function report({ zones, flat, memberlist, faults }) {
     if (value > limit) process.exitCode = 1;
   }
   console.log(table.join('\n'));
-  console.log(methodLine(`make zones ARGS="--members ${members}"`));
+  console.log(methodLine(`make bench NAME=zones ARGS="--members ${members}"`));
 }
 
 function whole(name) {

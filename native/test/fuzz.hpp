@@ -2,7 +2,7 @@
 //
 // A target is native/test/fuzz_<name>.cpp. It includes this file and ends with HEARSAY_FUZZ_TARGET(name,
 // run_one). run_one(bytes, length) takes any bytes and calls fuzz::require() for what must be true.
-// `make fuzz-native` builds and runs all targets.
+// `make rig NAME=fuzz-native` builds and runs all targets.
 //
 // With -DHEARSAY_LIBFUZZER, libFuzzer provides main(). Otherwise main() is here and does not need clang: it
 // runs the given files, then mutates them until the time is over:

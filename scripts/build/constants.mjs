@@ -2,27 +2,17 @@
 // reads a `var` again at each use. The engine uses several for each access to a row.
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { fileURLToPath } from 'node:url';
-import { build, transformSync } from 'esbuild';
+import { fileURLToPath, pathToFileURL } from 'node:url';
+import { transformSync } from 'esbuild';
 
 const sources = fileURLToPath(new URL('../../src', import.meta.url));
 /** The files with tables of numbers: offsets in arenas, and values on the wire. */
 const TABLE_FILES = ['core/kernels/layout.ts', 'core/kernels/contract.ts', 'core/wire/constants.ts'].map((file) =>
   join(sources, file),
 );
-const exportsByFile = new Map(await Promise.all(TABLE_FILES.map(async (file) => [file, await exportsOf(file)])));
-
-/** Imports a file of TypeScript. */
-export async function exportsOf(file) {
-  const { outputFiles } = await build({
-    entryPoints: [file],
-    bundle: true,
-    platform: 'node',
-    format: 'esm',
-    write: false,
-  });
-  return import(`data:text/javascript,${encodeURIComponent(outputFiles[0].text)}`);
-}
+const exportsByFile = new Map(
+  await Promise.all(TABLE_FILES.map(async (file) => [file, await import(pathToFileURL(file))])),
+);
 
 /** Replaces `ROW.stride` by its number when the file imports ROW from one of TABLE_FILES. */
 function withNumbers(path, text) {

@@ -1,11 +1,9 @@
-// Builds two folders. dist/ is published on npm: one file per entry point, made by esbuild. modules/ has one
-// file per source, made by tsc. The tests, benchmarks and tools of this repository use it when they need a
-// part of the engine.
+// Builds dist/, which is published on npm: one file per entry point, made by esbuild, and the declarations.
 //
-//   node scripts/build/main.mjs [--force]
+//   scripts/run scripts/build/main.mjs [--force]
 //
-// Every file in dist/ and modules/ is two folders below the package, like the sources. So from each of them
-// `import.meta.url` leads to the other files of the package with the same relative path.
+// Every bundle is two folders below the package, so from each of them `import.meta.url` leads to the other files of
+// the package with the same relative path.
 import { spawnSync } from 'node:child_process';
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, utimesSync, writeFileSync } from 'node:fs';
 import { isBuiltin } from 'node:module';
@@ -13,12 +11,16 @@ import { dirname, join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
 import { newestChange } from '../helpers/newest.mjs';
-import { exportsOf, keptConstants } from './constants.mjs';
+import { keptConstants } from './constants.mjs';
 import { buildDashboard } from './dashboard.mjs';
+import { deferredModule, withStaticImports } from './deferred-imports.ts';
+import { withoutInternalMembers } from './internal-members.ts';
+import { lazyBuiltins } from './lazy-builtins.ts';
 
 const root = fileURLToPath(new URL('../..', import.meta.url));
 const dist = join(root, 'dist');
-const modules = join(root, 'modules');
+/** The `outDir` of tsconfig.json. */
+const declarations = join(root, 'out/declarations');
 const stamp = join(dist, '.built');
 const { name } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
 
@@ -33,9 +35,6 @@ const tsc = spawnSync(process.execPath, [join(root, 'node_modules/typescript/bin
 });
 if (tsc.status !== 0) process.exit(tsc.status ?? 1);
 
-const { lazyBuiltins } = await exportsOf(join(root, 'scripts/build/lazy-builtins.ts'));
-const { deferredModule, withStaticImports } = await exportsOf(join(root, 'scripts/build/deferred-imports.ts'));
-const { withoutInternalMembers } = await exportsOf(join(root, 'scripts/build/internal-members.ts'));
 const esm = { format: 'esm' };
 const cjs = {
   format: 'cjs',
@@ -181,7 +180,6 @@ writeFileSync(
     ),
   ),
 );
-renameImports();
 writeTypes([
   'index.d.ts',
   'lab/sim/index.d.ts',
@@ -194,11 +192,9 @@ writeTypes([
 
 // A file that this build has not written belongs to a removed module. (Remove them only now, because programs
 // may be running from dist/.)
-for (const folder of [dist, modules]) {
-  for (const entry of readdirSync(folder, { withFileTypes: true, recursive: true })) {
-    const path = join(entry.parentPath ?? entry.path, entry.name);
-    if (entry.isFile() && statSync(path).mtimeMs < began.getTime() - 1) rmSync(path);
-  }
+for (const entry of readdirSync(dist, { withFileTypes: true, recursive: true })) {
+  const path = join(entry.parentPath, entry.name);
+  if (entry.isFile() && statSync(path).mtimeMs < began.getTime() - 1) rmSync(path);
 }
 writeFileSync(stamp, '');
 utimesSync(stamp, began, began); // A source that was saved during the build must count as newer than the result.
@@ -217,16 +213,6 @@ function licences(files) {
   return `Files in this folder contain parts of these packages.\n\n${texts.join(`\n${'-'.repeat(80)}\n\n`)}`;
 }
 
-/** tsc does not change the `.ts` in the imports of declarations. */
-function renameImports() {
-  for (const entry of readdirSync(modules, { withFileTypes: true, recursive: true })) {
-    const path = join(entry.parentPath ?? entry.path, entry.name);
-    if (!entry.name.endsWith('.d.ts')) continue;
-    const text = readFileSync(path, 'utf8');
-    writeFileSync(path, text.replace(/((?:from|import)\s*\(?\s*['"]\.[^'"]*)\.ts(['"])/g, '$1.js$2'));
-  }
-}
-
 /**
  * Copies the declarations as CommonJS, because TypeScript does not let CommonJS programs use the types of an ES
  * module. The ES entry points re-export them. `#private` becomes a normal private property, because programs
@@ -235,13 +221,13 @@ function renameImports() {
 function writeTypes(entries) {
   const wanted = new Set(entries);
   for (const file of wanted) {
-    const text = withoutInternalMembers(readFileSync(join(modules, file), 'utf8')).replace(
+    const text = withoutInternalMembers(readFileSync(join(declarations, file), 'utf8')).replace(
       /(\bclass (\w+)[^\n]*\n\s*)#private;/g,
       "$1private '#private of $2';",
     );
-    const address = /((?:from|import)\s*\(?\s*['"])(\.[^'"]*)\.js(['"])/g;
+    const address = /((?:from|import)\s*\(?\s*['"])(\.[^'"]*)\.ts(['"])/g;
     for (const [, , target] of text.matchAll(address)) {
-      wanted.add(relative(modules, join(modules, dirname(file), `${target}.d.ts`)).replaceAll('\\', '/'));
+      wanted.add(relative(declarations, join(declarations, dirname(file), `${target}.d.ts`)).replaceAll('\\', '/'));
     }
     // A project made by `tsc --init` loads no types by itself.
     const head = entries.includes(file) ? '/// <reference types="node" />\n' : '';

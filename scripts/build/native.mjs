@@ -1,7 +1,7 @@
 // Builds the addon with cmake-js, or with node-gyp when cmake is missing. Without a compiler nothing is
 // built, and the TypeScript version is used.
 //
-//   node scripts/build/native.mjs [--force] [--with cmake|gyp] [--verbose] [--strict]
+//   scripts/run scripts/build/native.mjs [--force] [--with cmake|gyp] [--verbose] [--strict]
 //
 // With --strict, which the project's checks pass, an error or a warning about native/ fails the command.
 //

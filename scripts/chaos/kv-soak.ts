@@ -1,4 +1,4 @@
-// `make kv-soak`: three real agents keep a KV store at its limit, under writes, deletions and restarts. Exits with 1
+// `make rig NAME=kv-soak`: three real agents keep a KV store at its limit, under writes, deletions and restarts. Exits with 1
 // when a confirmed change is lost, or an agent exits by itself.
 import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
@@ -18,7 +18,7 @@ const VALUE_BYTES = 40_000;
 const FILLED_AT_ONCE = 32;
 const RESTART_MS = 20_000;
 
-const { minutes } = new Command('make kv-soak')
+const { minutes } = new Command('make rig NAME=kv-soak')
   .option('--minutes <count>', 'duration after the store is full', integer(1, 1440), 10)
   .parse()
   .opts<{ minutes: number }>();

@@ -132,7 +132,7 @@ const command = new Command('make chaos')
   .option('--jobs <count>', 'scenarios at a time', integer(1, 64), 5)
   .option('--package <file>', 'test this tarball instead of the checkout')
   .addOption(
-    new Option('--plant <bug>', 'test the checkout with a bug of `make sim-bugs` put in')
+    new Option('--plant <bug>', 'test the checkout with a bug of `make rig NAME=sim-bugs` put in')
       .choices(BUGS.map(({ name }) => name))
       .conflicts('package'),
   );

@@ -1,7 +1,7 @@
 // Checks the sources without running them: types, lint and format, for TypeScript and C++. Biome
 // checks every file but the exceptions in biome.json. Types are checked in the source, and not in tests.
 //
-//   node scripts/checks/lint.mjs [--fix] [FILE...]      with files, only what they can have broken
+//   scripts/run scripts/checks/lint.mjs [--fix] [FILE...]      with files, only what they can have broken
 //
 // There is no separate lint for C++: the addon is built with -Wall -Wextra, and CI fails on a warning
 // (scripts/build/native.mjs).

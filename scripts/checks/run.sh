@@ -16,4 +16,4 @@ if [[ $1 != ci ]] && ! hash go cargo 2>/dev/null &&
   exit 2
 fi
 make --no-print-directory build NATIVE_ARGS=--strict
-exec node --import ./scripts/typescript.mjs scripts/checks/main.ts "$@"
+exec scripts/run scripts/checks/main.ts "$@"

@@ -1,4 +1,4 @@
-// `make sanitizers`: runs the tests of the addon with a build under AddressSanitizer and UndefinedBehaviorSanitizer.
+// `make rig NAME=sanitizers`: runs the tests of the addon with a build under AddressSanitizer and UndefinedBehaviorSanitizer.
 // Unlike the fuzz targets, they cover the bindings and the sockets. Linux with g++. Arguments select other tests,
 // and --build only compiles.
 //
@@ -10,7 +10,7 @@ import { join, resolve } from 'node:path';
 import { newestChange } from '../helpers/newest.mjs';
 
 const COPIED = [
-  ...['dist', 'modules', 'native', 'scripts', 'src', 'test'],
+  ...['dist', 'native', 'scripts', 'src', 'test'],
   ...['package.json', 'tsconfig.json', 'vitest.config.ts'],
 ];
 const TESTS = [

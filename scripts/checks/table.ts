@@ -15,6 +15,19 @@ function make(target: string, args?: string): string {
   return `make ${target}${args ? ` ARGS='${args}'` : ''}`;
 }
 
+function bench(name: string, args?: string): string {
+  return make(`bench NAME=${name}`, args);
+}
+
+function rig(name: string, args?: string): string {
+  return make(`rig NAME=${name}`, args);
+}
+
+/** Benchmarks at a tiny size, one after the other. */
+function tiny(...names: string[]): string {
+  return names.map((name) => bench(`${name} BENCH_SMOKE=1`)).join('; ');
+}
+
 function suite(name: string, load: Check['load'], more?: Partial<Check>): Check {
   return row(`interop-${name}`, load, 30, make('interop', name), more);
 }
@@ -42,7 +55,7 @@ function commit(): Check[] {
     : 'make build; ';
   const vitest = "node_modules/.bin/vitest run --reporter=minimal '--tags-filter=!long'";
   return [
-    row('check', 'busy', 10, `node scripts/checks/lint.mjs ${quoted(files)}`),
+    row('check', 'busy', 10, `scripts/run scripts/checks/lint.mjs ${quoted(files)}`),
     row('tests', 'busy', 30, `${build}${vitest} test/tidy.test.ts ${quoted(tests)}`),
   ];
 }
@@ -52,8 +65,8 @@ const RELEASE_SUITES = ['installs', 'tools', 'runtimes', 'ecosystem'];
 
 /** `.ci/run` */
 function ci(): Check[] {
-  // Preparing these suites mostly compiles: earlier releases, and Go programs.
-  const compiled = 'upgrade actors-upgrade adapters consul memberlist mixed sockaddr';
+  // Preparing these suites mostly compiles: the last release, and Go programs.
+  const compiled = 'upgrade adapters consul memberlist mixed sockaddr';
   const longestFirst = ['postgres', 'upgrade', 'adapters', 'mixed', 'memberlist', 'serf', 'attack', 'consul'];
   const heavy = ['dashboard', 'node-tools'];
   const except = (...suites: string[]): string => `--except ${[...RELEASE_SUITES, ...suites].join(' ')}`;
@@ -66,15 +79,14 @@ function ci(): Check[] {
     // Node 24 needs a fifth less CPU time for these than Node 20.
     row('test-long-pure', 'computes', 50, onNode(24, make('test-pure TAGS=long'))),
     row('compare', 'computes', 40, withHistory(make('compare', '--short')), prepared),
-    row('sanitizers-build', 'computes', 30, make('sanitizers', '--build')),
-    row('smoke', 'computes', 30),
+    row('sanitizers-build', 'computes', 30, rig('sanitizers', '--build')),
+    row('smoke', 'computes', 30, rig('smoke')),
     row('diagrams', 'computes', 30),
     row('reference', 'computes', 30, make('reference', '--check')),
     // Benchmarks that no tier runs would break unnoticed.
-    row('tiny-fast', 'computes', 30, make('fast', '--nodes 20 --part targets')),
-    row('tiny-sim-speed', 'computes', 30, make('sim-speed', '--nodes 50 --seconds 1')),
-    row('tiny-founding', 'computes', 30, make('founding', '--members 12')),
-    row('tiny-maps', 'computes', 30, make('maps BENCH_SMOKE=1')),
+    row('tiny-fast', 'computes', 30, bench('fast', '--nodes 20 --part targets')),
+    row('tiny-founding', 'computes', 30, bench('founding', '--members 12')),
+    row('tiny-maps', 'computes', 30, tiny('maps')),
 
     row('chaos', 'timed', 30),
     ...['gossip', 'membership', 'anti-entropy', 'services', 'datacenters'].map((name) => row(name, 'timed', 10)),
@@ -82,13 +94,12 @@ function ci(): Check[] {
     ...longestFirst.map((name) => suite(name, 'waits', compiled.includes(name) ? prepared : {})),
 
     row('test-long-system', 'busy', 30, make('test-system TAGS=long')),
-    row('sanitizers', 'busy', 20),
+    row('sanitizers', 'busy', 20, rig('sanitizers')),
     ...heavy.map((name) => suite(name, 'busy', { after: 'test-long-system' })),
-    row('tiny-fast-sockets', 'busy', 10, make('fast-sockets', '--part rest --nodes 10')),
-    row('tiny-sockets', 'busy', 20, make('calls socket-io actors alarms many-maps BENCH_SMOKE=1')),
-    row('tiny-map-speed', 'busy', 10, make('map-speed BENCH_SMOKE=1')),
-    row('tiny-pubsub', 'busy', 10, make('pubsub BENCH_SMOKE=1', '--processes 3 --bytes 100 --rounds 1')),
-    row('tiny-jobs', 'busy', 10, make('jobs BENCH_SMOKE=1'), { after: 'tiny-pubsub' }),
+    row('tiny-sockets', 'busy', 20, tiny('calls', 'socket-io', 'actors', 'alarms', 'many-maps')),
+    row('tiny-map-speed', 'busy', 10, tiny('map-speed')),
+    row('tiny-pubsub', 'busy', 10, bench('pubsub BENCH_SMOKE=1', '--processes 3 --bytes 100 --rounds 1')),
+    row('tiny-jobs', 'busy', 10, tiny('jobs'), { after: 'tiny-pubsub' }),
   ];
 }
 
@@ -105,49 +116,48 @@ function release(): Check[] {
   const onOtherNode = (major: number): string =>
     `${onNode(major, make('-j2 test-pure test-system'))}; ${onNode(major, make('test-system TAGS=long'))}`;
   return [
-    row('isolation', 'alone', 15, make('isolation'), engine),
-    row('watchers', 'alone', 15, make('watchers'), product),
+    row('isolation', 'alone', 15, bench('isolation'), engine),
     row('racks-return-apart', 'alone', 15, make('chaos', '--only racks-return-apart'), engine),
     row('short-outages', 'alone', 15, make('chaos', '--only short-outages'), library),
-    row('services', 'alone', 15, make('services', '--instances 20'), engine),
+    row('services', 'alone', 15, bench('services', '--instances 20'), engine),
     row('shards', 'alone', 15, make('shards'), library),
-    row('detection', 'alone', 20, make('detection', '--gate --runs 3'), engine),
+    row('detection', 'alone', 20, bench('detection', '--gate --runs 3'), engine),
     ...SCENARIOS.map(({ name }) =>
       row(`loadtest-${name}`, 'alone', 15, make('loadtest', `--nodes 1000 --scenario ${name}`), engine),
     ),
 
     row('node-22-js', 'busy', 60, `export HEARSAY_BACKEND=js; ${onOtherNode(22)}`, tests),
     row('node-24', 'busy', 60, onOtherNode(24), { ...tests, after: 'node-22-js' }),
-    row('sweeps-system', 'busy', 60, make('sweeps', '--project=!pure'), { ...tests, after: 'node-24' }),
+    row('sweeps-system', 'busy', 60, rig('sweeps', '--project=!pure'), { ...tests, after: 'node-24' }),
 
     row('searched-seeds', 'computes', 5, make('search', '--counts')),
-    row('sweeps-pure', 'computes', 120, make('sweeps', '--project=pure'), tests),
+    row('sweeps-pure', 'computes', 120, rig('sweeps', '--project=pure'), tests),
     row('new-seeds', 'computes', 120, make('search', '--cpu-minutes 20 --no-record'), library),
-    row('sim-mixed', 'computes', 90, make(`sim-mixed BASE=${LAST_RELEASE} SEEDS=20`), library),
+    row('sim-mixed', 'computes', 90, make('sim-mixed SEEDS=20'), library),
     row('compare', 'computes', 120, make('compare'), library),
-    row('papers', 'computes', 90, make('papers'), engine),
-    row('changes', 'computes', 90, make('changes', '--members 1000'), engine),
-    row('overlay', 'computes', 90, make('overlay', '--nodes 1000'), engine),
-    row('shards-day', 'computes', 60, make('shards-day'), library),
-    row('zones', 'computes', 60, make('zones', '--members 100'), engine),
-    row('leaves', 'computes', 30, make('leaves', '--core 20 --leaves 500 --only simulated'), engine),
-    row('fuzz', 'computes', 60, make('fuzz', '--count 1000000'), product),
-    row('fuzz-native', 'computes', 60, make('fuzz-native', '--seconds 5'), { inputs: ['native', 'scripts/fuzz*'] }),
-    row('coverage', 'computes', 30, make('coverage', 'test/core/wire/settled.test.ts'), tests),
+    row('papers', 'computes', 90, bench('papers'), engine),
+    row('changes', 'computes', 90, bench('changes', '--members 1000'), engine),
+    row('overlay', 'computes', 90, bench('overlay', '--nodes 1000'), engine),
+    row('shards-day', 'computes', 60, bench('shards-day'), library),
+    row('zones', 'computes', 60, bench('zones', '--members 100'), engine),
+    row('leaves', 'computes', 30, bench('leaves', '--core 20 --leaves 500 --only simulated'), engine),
+    row('fuzz', 'computes', 60, rig('fuzz', '--count 1000000'), product),
+    row('fuzz-native', 'computes', 60, rig('fuzz-native', '--seconds 5'), { inputs: ['native', 'scripts/fuzz'] }),
+    row('coverage', 'computes', 30, rig('coverage', 'test/core/wire/settled.test.ts'), tests),
 
     // These suites share installations, so they run in turn.
-    ...[...RELEASE_SUITES, 'flags', 'restarts', 'settled', 'shutdown'].map((name) => suite(name, 'timed', tests)),
-    row('tiny-discovery-speed', 'timed', 20, make('discovery-speed BENCH_SMOKE=1'), product),
-    row('platforms', 'timed', 45, make('platforms'), tests),
-    row('test-arm', 'timed', 20, make('test-arm'), tests),
-    row('kv-soak', 'timed', 10, make('kv-soak', '--minutes 1'), product),
+    ...[...RELEASE_SUITES, 'flags', 'restarts', 'shutdown'].map((name) => suite(name, 'timed', tests)),
+    row('tiny-discovery-speed', 'timed', 20, tiny('discovery-speed'), product),
+    row('platforms', 'timed', 45, rig('platforms'), tests),
+    row('test-arm', 'timed', 20, rig('test-arm'), tests),
+    row('kv-soak', 'timed', 10, rig('kv-soak', '--minutes 1'), product),
   ];
 }
 
 /** `make figures` */
 function figures(): Check[] {
-  const figure = (target: string, load: Check['load'], inputs: string[], args = '', table = target): Check =>
-    row(target, load, 60, make(target, `${args} --write`.trim()), { inputs, table });
+  const figure = (name: string, load: Check['load'], inputs: string[], args = '', table = name): Check =>
+    row(name, load, 60, bench(name, `${args} --write`.trim()), { inputs, table });
   return [
     figure('calls', 'alone', CALLS),
     figure('actors', 'alone', ACTORS),
@@ -155,7 +165,7 @@ function figures(): Check[] {
     figure('jobs', 'alone', [...CALLS, 'src/cluster/api/calls', 'src/extensions/jobs']),
     figure('isolation', 'alone', MESSAGES),
     figure('socket-io', 'alone', [...MESSAGES, 'src/extensions/socket-io']),
-    figure('bench', 'alone', [...MEMBERSHIP, ...MAPS, 'src/cluster', 'src/core/transport'], '', 'program'),
+    figure('engine', 'alone', [...MEMBERSHIP, ...MAPS, 'src/cluster', 'src/core/transport'], '', 'program'),
     figure('detection', 'alone', [...MEMBERSHIP, 'src/lab/loadtest', 'src/core/transport'], '--runs 3'),
     figure('forming', 'alone', [...MEMBERSHIP, 'src/cluster', 'src/core/transport']),
     figure('map-speed', 'alone', MAPS),

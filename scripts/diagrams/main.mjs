@@ -1,8 +1,8 @@
 // `make diagrams`: makes all pictures of docs/diagrams from data. None of them is drawn by hand.
 //
-//   node scripts/diagrams/main.mjs [--only name,name] [--list]     needs `make build`
+//   scripts/run scripts/diagrams/main.mjs [--only name,name] [--list]     needs `make build`
 //
-// Plots use docs/data/*.json, which measurements write (`make papers`, bench/cluster/delta-bytes.mjs
+// Plots use docs/data/*.json, which measurements write (`make bench NAME=papers`, bench/cluster/delta-bytes.mjs
 // --write). The picture of one message on three ways is a simulation. The picture of the architecture is the
 // graph of imports in src/. The states come from the rules of the member table, and the overview from
 // docs/diagrams/gossip.mmd. Vega-Lite draws plots and Graphviz draws graphs, both without a browser. The
@@ -15,7 +15,10 @@ import { instance } from '@viz-js/viz';
 import { buildSync } from 'esbuild';
 import * as vega from 'vega';
 import { compile } from 'vega-lite';
-import { exportsOf } from '../build/constants.mjs';
+import { PRECEDENCE, supersedes } from '../../src/core/kernels/js/precedence.ts';
+import { STATE_MACHINES } from '../../src/core/protocol/detector/transitions.ts';
+import { ANY } from '../../src/core/util/state-machine.ts';
+import { STATUS } from '../../src/core/wire/constants.ts';
 import { plots } from './plots.mjs';
 
 const root = fileURLToPath(new URL('../..', import.meta.url));
@@ -84,7 +87,7 @@ function dataOf(file) {
     return JSON.parse(readFileSync(path, 'utf8'));
   } catch (error) {
     throw new Error(
-      `diagrams: ${relative(root, path)} cannot be read (${error.message}); \`make papers ARGS=--write\` writes it`,
+      `diagrams: ${relative(root, path)} cannot be read (${error.message}); \`make bench NAME=papers ARGS=--write\` writes it`,
     );
   }
 }
@@ -181,8 +184,6 @@ function parts() {
 }
 
 async function detector() {
-  const { ANY } = await exportsOf(join(root, 'src/core/util/state-machine.ts'));
-  const { STATE_MACHINES } = await exportsOf(join(root, 'src/core/protocol/detector/transitions.ts'));
   const clusters = STATE_MACHINES.map((machine, i) => {
     const stages = new Set(machine.transitions.flatMap(({ from, to }) => [from, to]));
     const nodes = [...stages].map((stage) => {
@@ -220,9 +221,6 @@ function sources(dir) {
 
 /** What an update does to a member that is known: every combination is put to the rules that the table uses. */
 async function memberStates() {
-  const [{ supersedes, PRECEDENCE }, { STATUS }] = await Promise.all(
-    ['core/kernels/js/precedence', 'core/wire/constants'].map((path) => import(`../../modules/${path}.js`)),
-  );
   const edges = new Map();
   const known = 5;
   for (const [from, status] of Object.entries(STATUS)) {

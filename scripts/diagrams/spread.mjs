@@ -1,8 +1,7 @@
 // Sends one message among the same number of members in three ways, in virtual time, and notes who sent it to
 // whom. Needs `make build`.
-import { fileURLToPath } from 'node:url';
-import { Simulation } from '../../modules/lab/sim/index.js';
-import { exportsOf } from '../build/constants.mjs';
+import { Simulation } from '../../src/lab/sim/index.ts';
+import { PartialCluster } from '../overlay/partial-cluster.ts';
 
 const MEMBERS = 50;
 const SEED = 4;
@@ -40,7 +39,6 @@ function byEngines(send) {
 }
 
 async function byPlumtree() {
-  const { PartialCluster } = await exportsOf(fileURLToPath(new URL('../overlay/partial-cluster.ts', import.meta.url)));
   const cluster = new PartialCluster({ seed: SEED });
   for (let i = 0; i < MEMBERS; i++) {
     cluster.add(...cluster.nodes.slice(0, 1));

@@ -1,6 +1,6 @@
 // Writes the table of settings into docs/internals/agent.md, and what real agents print into docs/agent.md:
 //
-//   node scripts/docs/agent.mjs        needs `make build`
+//   scripts/run scripts/docs/agent.mjs        needs `make build`
 //
 // test/house/agent-docs.test.ts compares the table with the code.
 import { fileURLToPath } from 'node:url';
@@ -67,11 +67,7 @@ async function keys() {
 }
 
 if (process.argv[1] === fileURLToPath(import.meta.url)) {
-  writeBetween(
-    'docs/internals/agent.md',
-    'settings',
-    settingsTable(await import('../../modules/agent/settings/table.js')),
-  );
+  writeBetween('docs/internals/agent.md', 'settings', settingsTable(await import('../../src/agent/settings/table.ts')));
   await start();
   await keys();
 }

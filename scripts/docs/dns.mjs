@@ -1,6 +1,6 @@
 // Writes into docs/dns.md what `dig` says about a real service:
 //
-//   node scripts/docs/dns.mjs        needs `make build` and dig (Debian: bind9-dnsutils)
+//   scripts/run scripts/docs/dns.mjs        needs `make build` and dig (Debian: bind9-dnsutils)
 
 import { freePort } from '../helpers/programs.mjs';
 import { writeBetween } from './markers.mjs';

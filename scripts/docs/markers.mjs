@@ -30,11 +30,8 @@ export function writeBetween(file, name, lines) {
   const path = `${root}${file}`;
   const document = readFileSync(path, 'utf8');
   writeFileSync(path, insertBetweenMarkers(document, name, withoutKnownMachine(document, lines.join('\n'))));
-  // In a child process, because not every caller can load TypeScript.
-  if (file === 'docs/performance.md')
-    execFileSync(process.execPath, ['--import', './scripts/typescript.mjs', 'scripts/docs/headline-figures.ts'], {
-      cwd: root,
-    });
+  // In a child process, because that script imports this one.
+  if (file === 'docs/performance.md') execFileSync('scripts/run', ['scripts/docs/headline-figures.ts'], { cwd: root });
 }
 
 /** The measured commit, with "-dirty" when files other than pages were changed: an earlier run writes those. */

@@ -1,14 +1,14 @@
 // Writes what the agent can be asked over HTTP: docs/openapi.json.
 //
-//   node scripts/docs/openapi.mjs
+//   scripts/run scripts/docs/openapi.mjs
 //
 // test/agent/api/openapi.test.ts compares the document with what an agent serves.
 import { writeFileSync } from 'node:fs';
 import { Cluster } from '../../dist/esm/index.js';
-import { routesOf } from '../../modules/agent/api/routes.js';
-import { Catalog } from '../../modules/agent/services/catalog.js';
-import { View } from '../../modules/agent/view/view.js';
-import { systemClock } from '../../modules/cluster/bridge/system-clock.js';
+import { routesOf } from '../../src/agent/api/routes.ts';
+import { Catalog } from '../../src/agent/services/catalog.ts';
+import { View } from '../../src/agent/view/view.ts';
+import { systemClock } from '../../src/cluster/bridge/system-clock.ts';
 
 const cluster = await Cluster.start({ name: 'docs', bind: '127.0.0.1:0' });
 const agent = {

@@ -1,7 +1,7 @@
 // Shows what beginners see after typical mistakes. It starts real processes with each mistake, and writes
 // their output into the documents.
 //
-//   node scripts/docs/transcripts.mjs
+//   scripts/run scripts/docs/transcripts.mjs
 //
 // test/cluster/transcripts.test.ts also runs them, and compares the output.
 import { fileURLToPath } from 'node:url';

@@ -1,6 +1,6 @@
 // The table of docs/tuning.md, from src/core/protocol/base/tuning.ts:
 //
-//   node scripts/docs/tuning-table.mjs
+//   scripts/run scripts/docs/tuning-table.mjs
 //
 // test/house/tuning.test.ts compares the two.
 import { readFileSync } from 'node:fs';

@@ -1,12 +1,12 @@
 // Fuzzes the layer that carries broadcasts: some members in virtual time get damaged messages of one another,
 // and answer them.
 
-import { bytesOf } from '../../modules/core/util/bytes.js';
-import { COMBINE, combinedOf } from '../../modules/features/layers/broadcast/combine.js';
-import { idOf } from '../../modules/features/layers/broadcast/id.js';
-import { encodeMessage, encodeReport, encodeShort, KIND } from '../../modules/features/layers/broadcast/message.js';
-import { encodePart } from '../../modules/features/layers/broadcast/part.js';
-import { ASKED, encodeRequest } from '../../modules/features/layers/broadcast/request.js';
+import { bytesOf } from '../../src/core/util/bytes.ts';
+import { COMBINE, combinedOf } from '../../src/features/layers/broadcast/combine.ts';
+import { idOf } from '../../src/features/layers/broadcast/id.ts';
+import { encodeMessage, encodeReport, encodeShort, KIND } from '../../src/features/layers/broadcast/message.ts';
+import { encodePart } from '../../src/features/layers/broadcast/part.ts';
+import { ASKED, encodeRequest } from '../../src/features/layers/broadcast/request.ts';
 import { LightCluster } from '../overlay/light.mjs';
 import { Counts, REASONS } from './targets.mjs';
 

@@ -1,9 +1,9 @@
 // Fuzzes the DNS server without its sockets. Each answer is read by the decoder of another project.
 import { decode, encode } from 'dns-packet';
-import { HEADER_BYTES, RCODE, RESULT_NAMES, STREAM_BYTES } from '../../modules/agent/dns/format.js';
-import { Names } from '../../modules/agent/dns/names.js';
-import { readQuery } from '../../modules/agent/dns/query.js';
-import { DnsResponder } from '../../modules/agent/dns/responder.js';
+import { HEADER_BYTES, RCODE, RESULT_NAMES, STREAM_BYTES } from '../../src/agent/dns/format.ts';
+import { Names } from '../../src/agent/dns/names.ts';
+import { readQuery } from '../../src/agent/dns/query.ts';
+import { DnsResponder } from '../../src/agent/dns/responder.ts';
 import { Counts, Finding, REASONS } from './targets.mjs';
 
 const OPT_BYTES = 11;

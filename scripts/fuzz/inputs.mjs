@@ -1,13 +1,13 @@
 // Hostile input from a seed: recorded packets and streams (test/vectors) with changed bytes. They are put
 // into new outer layers, so that the damage reaches the code behind a checksum, compression or encryption.
 import { readFileSync } from 'node:fs';
-import { concatBytes, fromHex } from '../../modules/core/util/bytes.js';
-import { Prng } from '../../modules/core/util/prng.js';
-import { MESSAGE } from '../../modules/core/wire/constants.js';
-import { crc32 } from '../../modules/core/wire/crc.js';
-import { encryptedBytes, encryptInto } from '../../modules/core/wire/crypto.js';
-import { lzwBound, lzwCompress } from '../../modules/core/wire/lzw.js';
-import { compressHeaderBytes, encodeCompress } from '../../modules/core/wire/messages.js';
+import { concatBytes, fromHex } from '../../src/core/util/bytes.ts';
+import { Prng } from '../../src/core/util/prng.ts';
+import { MESSAGE } from '../../src/core/wire/constants.ts';
+import { crc32 } from '../../src/core/wire/crc.ts';
+import { encryptedBytes, encryptInto } from '../../src/core/wire/crypto.ts';
+import { lzwBound, lzwCompress } from '../../src/core/wire/lzw.ts';
+import { compressHeaderBytes, encodeCompress } from '../../src/core/wire/messages.ts';
 
 const vectors = (name) => JSON.parse(readFileSync(new URL(`../../test/vectors/${name}.json`, import.meta.url), 'utf8'));
 

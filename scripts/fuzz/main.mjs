@@ -1,8 +1,8 @@
-// `make fuzz`: sends hostile packets and streams, made from a seed, to the codec (C++ and TypeScript), the
+// `make rig NAME=fuzz`: sends hostile packets and streams, made from a seed, to the codec (C++ and TypeScript), the
 // packet and stream layers, whole engines in virtual time, conversations between two stores, the DNS server
 // of the agent, and members that pass broadcasts on. Needs a build (dist/).
 //
-//   node scripts/fuzz/main.mjs [--count 10000000] [--seconds 1800] [--seed 1]
+//   scripts/run scripts/fuzz/main.mjs [--count 10000000] [--seconds 1800] [--seed 1]
 //
 // It stops after `count` inputs or after `seconds`. Without --seconds, it fails when the time is over before
 // `count`. It checks that nothing throws; that every rejection has a name and is counted once; that rejected

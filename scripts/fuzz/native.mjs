@@ -1,8 +1,8 @@
-// `make fuzz-native`: runs every fuzz target of the C++ kernels (native/test/fuzz_*.cpp) with
+// `make rig NAME=fuzz-native`: runs every fuzz target of the C++ kernels (native/test/fuzz_*.cpp) with
 // AddressSanitizer and UndefinedBehaviorSanitizer. It uses libFuzzer when clang is installed, else g++ and
 // the mutator in native/test/fuzz.hpp.
 //
-//   node scripts/fuzz/native.mjs [--seconds 60 | --count N] [--seed 1] [--only lzw,interner]
+//   scripts/run scripts/fuzz/native.mjs [--seconds 60 | --count N] [--seed 1] [--only lzw,interner]
 //                                [--engine libfuzzer|plain|quick] [--coverage]
 //
 // It first replays native/test/regressions/<target>/*, then fuzzes each target for the given time. Inputs

@@ -1,20 +1,6 @@
-// Fuzzes the comparison of replicated stores. test/features/maps/reconcile/hostile.ts does the work. It is bundled,
-// because Node 20 does not run TypeScript.
-import { fileURLToPath, pathToFileURL } from 'node:url';
-import { build } from 'esbuild';
+// Fuzzes the comparison of replicated stores.
+import { HostileConversations } from '../../test/features/maps/reconcile/hostile.ts';
 import { Counts, Finding, REASONS } from './targets.mjs';
-
-const root = fileURLToPath(new URL('../..', import.meta.url));
-const outfile = `${root}out/fuzz/hostile.mjs`;
-await build({
-  entryPoints: [`${root}test/features/maps/reconcile/hostile.ts`],
-  outfile,
-  bundle: true,
-  format: 'esm',
-  platform: 'node',
-  target: 'node20',
-});
-const { HostileConversations } = await import(pathToFileURL(outfile).href);
 
 /** Damaged messages in conversations of every strategy. */
 export class ReconcileTarget {

@@ -1,16 +1,16 @@
 // The fuzz targets. Each handles inputs, counts the results by reason, and throws a Finding when a guarantee
 // is broken.
-import { RESULT_NAMES } from '../../modules/agent/dns/format.js';
-import { chooseBackend, TURN_CODEC_SIZES } from '../../modules/core/kernels/backend.js';
-import { PACKET } from '../../modules/core/kernels/layout.js';
-import { lan } from '../../modules/core/protocol/base/config.js';
-import { GossipEngine } from '../../modules/core/protocol/engine.js';
-import { bytesOf, toHex } from '../../modules/core/util/bytes.js';
-import { REJECT } from '../../modules/core/wire/constants.js';
-import { Keyring } from '../../modules/core/wire/keyring.js';
-import { PacketEnvelope } from '../../modules/core/wire/packet.js';
-import { StreamEnvelope } from '../../modules/core/wire/stream.js';
-import { REFUSED } from '../../modules/features/maps/reconcile/port.js';
+import { RESULT_NAMES } from '../../src/agent/dns/format.ts';
+import { chooseBackend, TURN_CODEC_SIZES } from '../../src/core/kernels/backend.ts';
+import { PACKET } from '../../src/core/kernels/layout.ts';
+import { lan } from '../../src/core/protocol/base/config.ts';
+import { GossipEngine } from '../../src/core/protocol/engine.ts';
+import { bytesOf, toHex } from '../../src/core/util/bytes.ts';
+import { REJECT } from '../../src/core/wire/constants.ts';
+import { Keyring } from '../../src/core/wire/keyring.ts';
+import { PacketEnvelope } from '../../src/core/wire/packet.ts';
+import { StreamEnvelope } from '../../src/core/wire/stream.ts';
+import { REFUSED } from '../../src/features/maps/reconcile/port.ts';
 import { compressed, encryptedPacket } from './inputs.mjs';
 
 export const REASONS = [

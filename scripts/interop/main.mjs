@@ -6,25 +6,11 @@ import { basename, dirname, join, posix, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { newestChange } from '../helpers/newest.mjs';
+import { buildCommit, LAST_RELEASE } from '../release/build.ts';
 
 const root = fileURLToPath(new URL('../..', import.meta.url));
 process.chdir(root);
 const OUT = join(root, 'out', 'interop');
-/**
- * The commit that settled the wire, the last releases without links, actors, alarms and publish(), the first with
- * publish(), the first that marks an alarm's crashes, the one that counts them in rows, and the latest.
- */
-const SETTLED = 'eecc2c65a3';
-const EARLIER = '2382bf0';
-const PREVIOUS = '8f92703';
-const RELEASED = '628c7aa1';
-const UNROUTED = 'a49107c7';
-const ROUTED = '98bc2e88';
-const MARKING = 'd50a9075';
-const COUNTING = '037b54c1';
-const LATEST = '0ad7a0a4';
-/** The exit code of scripts/release/build.ts when the history lacks the commit. */
-const EXIT_NO_COMMIT = 3;
 /** From conda-forge. docs/consul.md names these versions. */
 const ECOSYSTEM = ['consul=1.7.3', 'traefik=3.7.1', 'nomad=1.11.3'];
 const NEWEST_NODE = { platform: 'linux-64', version: '26.10.0', program: 'bin/node' };
@@ -33,7 +19,7 @@ const CONSUL_TEMPLATE = 'github.com/hashicorp/consul-template@v0.41.1';
 const REDIS = 'redis-server=8.8.0';
 /** Its clang and libc++ have the version 18. */
 const OLD_ZIG = 'ziglang==0.13.0';
-const LIKE_MACOS = [process.execPath, '--import', './scripts/typescript.mjs', 'scripts/platforms/like-macos.ts'];
+const LIKE_MACOS = ['scripts/run', 'scripts/platforms/like-macos.ts'];
 const CONDAS = ['micromamba', 'mamba', 'conda'];
 /** Most characters of a failure that are repeated at the end. */
 const FAILURE_LENGTH_MAX = 1500;
@@ -54,18 +40,7 @@ const SUITES = {
     }),
   },
   mixed: { hasBaseline: true, prepare: () => ({ GO_PEER: buildGo('peer', 'test/interop/peers/go') }) },
-  upgrade: {
-    prepare: () => ({
-      EARLIER: buildVersion(EARLIER),
-      PREVIOUS: buildVersion(PREVIOUS),
-      RELEASED: buildVersion(RELEASED),
-      ROUTED: buildVersion(ROUTED),
-      UNROUTED: buildVersion(UNROUTED),
-      MARKING: buildVersion(MARKING),
-      LATEST: buildVersion(LATEST),
-    }),
-  },
-  settled: { isLong: true, prepare: () => ({ SETTLED: buildVersion(SETTLED) }) },
+  upgrade: { prepare: () => ({ ...preparePostgres(), RELEASE: buildLastRelease() }) },
   tools: { prepare: () => ({ TOOLS: installPackages('tools') }) },
   runtimes: { prepare: () => ({ TOOLS: installPackages('tools') }) },
   installs: { prepare: () => ({ TOOLS: installPackages('tools'), ...prepareManagers() }) },
@@ -121,17 +96,6 @@ const SUITES = {
   postgres: {
     prepare: () => ({ ...preparePostgres(), PGBOUNCER: unpackServer('pgbouncer'), NGINX: unpackServer('nginx') }),
   },
-  'actors-upgrade': {
-    prepare: () => ({
-      ...preparePostgres(),
-      FIRST_ACTORS: buildVersion('d7fbcc63'),
-      RELEASED: buildVersion(RELEASED),
-      ROUTED: buildVersion(ROUTED),
-      MARKING: buildVersion(MARKING),
-      COUNTING: buildVersion(COUNTING),
-      LATEST: buildVersion(LATEST),
-    }),
-  },
   ecosystem: {
     wrapper: isolation,
     prepare: () => ({ HASHICORP: installFromConda('hashicorp', ECOSYSTEM), HAPROXY: unpackServer('haproxy') }),
@@ -139,7 +103,7 @@ const SUITES = {
   adapters: {
     prepare: () => ({
       ADAPTERS: installPackages('adapters'),
-      PREVIOUS: optional('adapters beside an earlier release', () => buildVersion(PREVIOUS)),
+      RELEASE: optional('adapters beside the last release', buildLastRelease),
       // The other tests of the suite run without Redis, but its absence is reported.
       REDIS: attempt('adapters', findRedis) ?? '',
     }),
@@ -161,7 +125,7 @@ function pathOf(suite) {
 
 const namesOfSuites = (isLong) => Object.keys(SUITES).filter((name) => Boolean(SUITES[name].isLong) === isLong);
 
-const USAGE = `node scripts/interop/main.mjs [suite or test file...]
+const USAGE = `scripts/run scripts/interop/main.mjs [suite or test file...]
 
 Runs all suites, or some of: ${namesOfSuites(false).join(', ')}
 These take long, and run only when named: ${namesOfSuites(true).join(', ')}
@@ -185,7 +149,7 @@ class Unavailable extends Error {
 const options = parseArguments();
 mkdirSync(OUT, { recursive: true });
 // The suites use the package as its users do, so dist/ must be up to date.
-if (!options.baseline && !options['no-build'] && run(process.execPath, ['scripts/build/main.mjs']).status !== 0) {
+if (!options.baseline && !options['no-build'] && run('scripts/run', ['scripts/build/main.mjs']).status !== 0) {
   console.error('interop: dist/ could not be built');
   process.exit(1);
 }
@@ -439,8 +403,8 @@ function createConda(name, packages, files, flags = []) {
 
 /** Returns the command that runs it, as JSON. */
 function unpackArmNode() {
-  const args = ['--import', './scripts/typescript.mjs', 'scripts/platforms/arm64-system.ts'];
-  const { status, stdout } = run(process.execPath, args, { stdio: ['ignore', 'pipe', 'inherit'], encoding: 'utf8' });
+  const args = ['scripts/platforms/arm64-system.ts'];
+  const { status, stdout } = run('scripts/run', args, { stdio: ['ignore', 'pipe', 'inherit'], encoding: 'utf8' });
   if (status !== 0) throw new Unavailable('qemu-user or Node for arm64 could not be fetched');
   return stdout;
 }
@@ -485,14 +449,11 @@ function installPackages(name) {
   return folder;
 }
 
-/** Builds a version of hearsay from the git history. */
-function buildVersion(commit) {
-  note(`building hearsay at ${commit}, unless that was done before`);
-  const args = ['--import', './scripts/typescript.mjs', 'scripts/release/build.ts', commit];
-  const { status, stdout } = run(process.execPath, args, { stdio: ['ignore', 'pipe', 'inherit'], encoding: 'utf8' });
-  if (status === 0) return stdout.trim();
-  if (status !== EXIT_NO_COMMIT) throw new Unavailable(`hearsay at ${commit} does not build`);
-  throw new Unavailable(`commit ${commit} is not in the history here (git fetch --unshallow brings it)`, false);
+function buildLastRelease() {
+  note(`building hearsay at ${LAST_RELEASE}, unless that was done before`);
+  const folder = buildCommit(LAST_RELEASE);
+  if (folder !== undefined) return folder;
+  throw new Unavailable(`commit ${LAST_RELEASE} is not in the history here (git fetch --unshallow brings it)`, false);
 }
 
 /** Runs one suite with vitest, and returns a row for each test. */

@@ -1,13 +1,13 @@
 // A cluster without engines, for broadcasts to 100,000 members. Each member is the layer of production. All
 // share one list of members, and a packet is a function call after some virtual time. There are no probes and
 // no gossip.
-import { broadcast } from '../../modules/features/layers/broadcast/index.js';
-import { ringPosition } from '../../modules/core/util/ring.js';
-import { EventHeap } from '../../modules/lab/sim/time/event-heap.js';
-import { bytesOf, concatBytes } from '../../modules/core/util/bytes.js';
-import { mixBits } from '../../modules/core/util/hash.js';
-import { Prng } from '../../modules/core/util/prng.js';
-import { RoundTrips } from '../../modules/core/util/round-trips.js';
+import { broadcast } from '../../src/features/layers/broadcast/index.ts';
+import { ringPosition } from '../../src/core/util/ring.ts';
+import { EventHeap } from '../../src/lab/sim/time/event-heap.ts';
+import { bytesOf, concatBytes } from '../../src/core/util/bytes.ts';
+import { mixBits } from '../../src/core/util/hash.ts';
+import { Prng } from '../../src/core/util/prng.ts';
+import { RoundTrips } from '../../src/core/util/round-trips.ts';
 
 const PROBES = 20;
 

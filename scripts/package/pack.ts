@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { ROOT } from '../release/build.ts';
 
-const NOT_COPIED = ['.git', 'node_modules', 'out', 'modules'];
+const NOT_COPIED = ['.git', 'node_modules', 'out'];
 
 export interface Packed {
   readonly tarball: string;

@@ -1,8 +1,8 @@
 // Builds the addon for all platforms on one Linux machine, into out/prebuilds. `npm pack` takes it from
 // there.
 //
-//   node scripts/package/prebuilds.mjs [name...]                names as in PLATFORMS below; default all
-//   node scripts/package/prebuilds.mjs --stage | --unstage     before and after packing: fills and removes prebuilds/
+//   scripts/run scripts/package/prebuilds.mjs [name...]                names as in PLATFORMS below; default all
+//   scripts/run scripts/package/prebuilds.mjs --stage | --unstage     before and after packing: fills and removes prebuilds/
 //
 // The compiler is clang from the Python package `ziglang`, which has the headers and libraries of every
 // platform. The package `lief` reads the result: scripts/package/check-prebuild.py refuses a file that needs more

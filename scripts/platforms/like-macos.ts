@@ -1,7 +1,7 @@
 // Runs a command on Linux under the limits of macOS: 127.0.0.1 is the only loopback address, the temporary
 // folder takes half of a unix socket's path, and the addon has no batched UDP. It needs iproute2.
 //
-//   node --import ./scripts/typescript.mjs scripts/platforms/like-macos.ts make test
+//   scripts/run scripts/platforms/like-macos.ts make test
 import { spawnSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

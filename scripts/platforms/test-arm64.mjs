@@ -1,7 +1,7 @@
 // Runs the contract tests of the kernels with the prebuilt arm64 addon, in a real arm64 Node that this x64
 // machine emulates.
 //
-//   node scripts/platforms/test-arm64.mjs
+//   scripts/run scripts/platforms/test-arm64.mjs
 //
 // It works on Debian and similar systems.
 import { execFileSync, spawnSync } from 'node:child_process';
@@ -22,8 +22,7 @@ function run(cwd, command, ...args) {
 }
 
 run(root, process.execPath, 'scripts/package/prebuilds.mjs', 'linux-arm64-glibc');
-const prepare = ['--import', './scripts/typescript.mjs', 'scripts/platforms/arm64-system.ts'];
-const node = JSON.parse(execFileSync(process.execPath, prepare, { cwd: root }));
+const node = JSON.parse(execFileSync('scripts/run', ['scripts/platforms/arm64-system.ts'], { cwd: root }));
 
 // A copy of the sources with only this addon, so that the loader must use it.
 const copy = join(out, 'copy');

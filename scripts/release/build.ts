@@ -1,8 +1,4 @@
-// Builds a commit from the git history below out/, without the addon, and prints its folder.
-//
-//   node --import ./scripts/typescript.mjs scripts/release/build.ts COMMIT
-//
-// Exits with 3 when the history does not have the commit.
+// Builds a commit from the git history below out/, without the addon.
 import { execFileSync, spawnSync } from 'node:child_process';
 import { existsSync, mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -10,7 +6,6 @@ import { fileURLToPath } from 'node:url';
 
 export const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 export const LAST_RELEASE = '0ad7a0a4';
-const EXIT_NO_COMMIT = 3;
 
 function lockedPackages(root: string): string[] {
   const { packages } = JSON.parse(readFileSync(join(root, 'package-lock.json'), 'utf8'));
@@ -27,7 +22,7 @@ export function buildCommit(commit: string): string | undefined {
   rmSync(folder, { recursive: true, force: true });
   mkdirSync(folder, { recursive: true });
   execFileSync('tar', ['-x', '-C', folder], { input: archive.stdout });
-  // Standard output is for the folder alone.
+  // Standard output is for the caller's results.
   const run = (command: string, ...args: string[]): unknown =>
     execFileSync(command, args, { cwd: folder, stdio: ['ignore', 2, 2] });
   const ours = new Set(lockedPackages(ROOT));
@@ -47,10 +42,4 @@ export function buildBase(name: string | undefined): string {
   if (folder !== undefined) return folder;
   console.error(`BASE: expected a commit in this history, got ${JSON.stringify(name || LAST_RELEASE)}`);
   process.exit(2);
-}
-
-if (process.argv[1] === fileURLToPath(import.meta.url)) {
-  const folder = buildCommit(process.argv[2] ?? '');
-  if (folder === undefined) process.exit(EXIT_NO_COMMIT);
-  console.log(folder);
 }

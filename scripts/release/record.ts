@@ -1,4 +1,4 @@
-// Records a released commit in test/released/: `make record-release COMMIT=...`. It builds the commit, and lets it
+// Records a released commit in test/released/: `make rig NAME=record-release ARGS=...`. It builds the commit, and lets it
 // write a file of each stored format and read it again.
 import { deepStrictEqual } from 'node:assert';
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
@@ -29,7 +29,7 @@ await writeMembers(build, join(folder, 'members.json'));
 for (const kind of ['actors', 'alarms']) {
   const hasAlarms = kind === 'alarms';
   const [handoff, tables] = [join(folder, `${kind}.handoff`), join(folder, `${kind}.sql`)];
-  // `make record-release` installs `pg` there.
+  // `make rig NAME=record-release` installs `pg` there.
   const packages = join(ROOT, 'out', 'interop', 'postgres');
   await writeHandoff(build, handoff, hasAlarms);
   await writeTables(build, tables, packages, hasAlarms);

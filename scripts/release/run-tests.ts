@@ -1,10 +1,9 @@
-// `make test-released ARGS=<files>`: runs tests of the working tree on a release. They run in a copy of that release,
+// `make rig NAME=test-released ARGS=<files>`: runs tests of the working tree on a release. They run in a copy of that release,
 // so `hearsay`, `src/`, the addon and the command line are all its own, in child processes too.
 import { execFileSync, spawnSync } from 'node:child_process';
 import { cpSync, existsSync, mkdirSync, rmSync, symlinkSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { buildBase, ROOT } from './build.ts';
-import { linkGroups } from './layout.ts';
 
 /** The tests, and the tools that they import. */
 const OURS = ['test', 'scripts', 'bench', 'vitest.config.ts'];
@@ -28,7 +27,6 @@ if (!existsSync(installed)) {
     symlinkSync(join(ROOT, 'out', shared), join(folder, 'out', shared), 'junction');
   }
 }
-linkGroups(folder);
 for (const path of OURS) {
   rmSync(join(folder, path), { recursive: true, force: true });
   cpSync(join(ROOT, path), join(folder, path), COPY);
@@ -37,5 +35,5 @@ for (const path of OURS) {
 console.log(`Testing ${basename(build)}`);
 const runner = args.some((arg) => arg.startsWith('test/interop/'))
   ? ['scripts/interop/main.mjs', '--no-build']
-  : ['--import', './scripts/typescript.mjs', 'node_modules/vitest/vitest.mjs', 'run'];
-process.exitCode = spawnSync(process.execPath, [...runner, ...args], { cwd: folder, stdio: 'inherit' }).status ?? 1;
+  : ['node_modules/vitest/vitest.mjs', 'run'];
+process.exitCode = spawnSync('scripts/run', [...runner, ...args], { cwd: folder, stdio: 'inherit' }).status ?? 1;

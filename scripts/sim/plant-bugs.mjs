@@ -1,7 +1,7 @@
-// `make sim-bugs`: puts bugs into the engine, one at a time, and reports which seed of the simulation finds
+// `make rig NAME=sim-bugs`: puts bugs into the engine, one at a time, and reports which seed of the simulation finds
 // each.
 //
-//   node scripts/sim/plant-bugs.mjs [--seeds 200] [--only name,name] [--write] [--json FILE]
+//   scripts/run scripts/sim/plant-bugs.mjs [--seeds 200] [--only name,name] [--write] [--json FILE]
 //
 // A bug consists of a piece of source text and its replacement. It is an error when this text does not occur
 // exactly once, so that the list stays correct. The changed sources are bundled outside of the repository and
@@ -422,7 +422,7 @@ function write(found, seeds) {
     '|---|---|---:|---|',
     ...rows,
     '',
-    `Seeds from 1 to at most ${seeds}, JS fallback, commit ${commit()}, Node ${process.version}. Command: \`make sim-bugs ARGS=--write\`. Without a bug none of the ${seeds} seeds fails.`,
+    `Seeds from 1 to at most ${seeds}, JS fallback, commit ${commit()}, Node ${process.version}. Command: \`make rig NAME=sim-bugs ARGS=--write\`. Without a bug none of the ${seeds} seeds fails.`,
   ]);
 }
 

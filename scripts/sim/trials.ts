@@ -8,7 +8,6 @@ import { parseArgs } from 'node:util';
 import { build, type Plugin } from 'esbuild';
 import type { TRIALS } from '../../src/cli/swarm-worker.ts';
 import { ROOT } from '../release/build.ts';
-import { linkGroups } from '../release/layout.ts';
 
 type Trials = typeof TRIALS;
 
@@ -76,7 +75,6 @@ function sourcesOf(name: string): string {
     mkdirSync(folder, { recursive: true });
     execFileSync('tar', ['-x', '-C', folder], { input: git('archive', commit, 'src', 'package.json') });
   }
-  linkGroups(folder);
   return folder;
 }
 

@@ -1,13 +1,15 @@
 import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { expect, it, onTestFinished, vi } from 'vitest';
+import { BENCHMARKS } from '../../bench/table.ts';
 import { testsOf } from '../../scripts/checks/changes.ts';
 import { execute } from '../../scripts/checks/execute.ts';
 import * as features from '../../scripts/checks/features.ts';
 import { fingerprintOf, hasCurrentTable } from '../../scripts/checks/inputs.ts';
+import { RIGS } from '../../scripts/checks/rigs.ts';
 import { schedule } from '../../scripts/checks/schedule.ts';
 import { TIERS } from '../../scripts/checks/table.ts';
 import { pageOf } from '../../scripts/docs/figure-pages.ts';
@@ -66,10 +68,38 @@ it('a result and a table hold until one of their inputs changes', LONG, () => {
   expect(holds()).toEqual([false, false]);
 });
 
+const TARGETS = readText('Makefile')
+  .match(/^[a-z][a-z -]*(?=:)/gm)
+  .flatMap((names) => names.split(' '));
+
+it('make help fits a screen, and names each of at most 35 targets', () => {
+  const lines = execFileSync('make', ['--no-print-directory', 'help'], { cwd: ROOT, encoding: 'utf8' }).split('\n');
+  const named = lines.flatMap((line) => /^ {2}(.*?) {2}/.exec(line)?.[1].split(', ') ?? []);
+  expect([...named, 'help'].sort()).toEqual(TARGETS.toSorted());
+  expect(TARGETS.length).toBeLessThanOrEqual(35);
+  expect(lines.length).toBeLessThanOrEqual(24);
+  expect(lines.filter((line) => line.length > 80)).toEqual([]);
+});
+
+it('each make command in the documents exists', () => {
+  const manual = readdirSync(repoPath('docs'), { recursive: true }).filter((name) => name.endsWith('.md'));
+  const pages = ['README.md', 'CONTRIBUTING.md', 'SECURITY.md', ...manual.map((name) => `docs/${name}`)];
+  const text = pages.map(readText).join('\n');
+  for (const [, target, named] of text.matchAll(/(?:^|`)make ([a-z-]+)(?: NAME=([a-z-]+))?/gm)) {
+    expect(TARGETS).toContain(target);
+    if (named && named !== 'list') expect({ bench: BENCHMARKS, rig: RIGS }[target]).toHaveProperty(named);
+  }
+});
+
 it.each(['ci', 'release', 'figures'])('the tier %s names only targets, checks and tables that exist', (tier) => {
   const earlier = [];
   for (const { name, command, after, table } of TIERS[tier]()) {
-    expect(readText('Makefile')).toContain(`\n${/make (?:-j2 )?([a-z-]+)/.exec(command)[1]}:`);
+    const calls = [...command.matchAll(/make (?:-j2 )?([a-z-]+)(?: NAME=([a-z-]+))?/g)];
+    expect(calls).not.toEqual([]);
+    for (const [, target, named] of calls) {
+      expect(TARGETS).toContain(target);
+      if (named) expect({ bench: BENCHMARKS, rig: RIGS }[target]).toHaveProperty(named);
+    }
     expect(earlier).not.toContain(name);
     if (after) expect(earlier).toContain(after);
     if (table) expect(readText(pageOf(table))).toContain(`<!-- ${table}:start -->`);

@@ -15,3 +15,6 @@ export const CLI = repoPath('dist/cli/main.js');
 
 /** Reads one file of test/vectors. The caller declares its type. */
 export const vectors = <T>(name: string): T => JSON.parse(readText(`test/vectors/${name}.json`));
+
+/** The flags with which a child process of Node can load TypeScript. */
+export const TYPESCRIPT = ['--import', new URL('../../scripts/typescript.mjs', import.meta.url).href];

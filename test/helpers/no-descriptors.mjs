@@ -3,10 +3,10 @@
 import { once } from 'node:events';
 import { openSync } from 'node:fs';
 import { createServer } from 'node:net';
-import { readService } from '../../modules/agent/services/definition.js';
-import { LocalServices } from '../../modules/agent/services/local-services.js';
-import { systemClock } from '../../modules/cluster/bridge/system-clock.js';
-import { Cluster } from '../../modules/index.js';
+import { readService } from '../../src/agent/services/definition.ts';
+import { LocalServices } from '../../src/agent/services/local-services.ts';
+import { systemClock } from '../../src/cluster/bridge/system-clock.ts';
+import { Cluster } from '../../src/index.ts';
 
 let count = 0;
 const warn = (_, message) => {

@@ -1,7 +1,7 @@
 // A test that sweeps over seeds, sizes or counts has a short form for `make test` and a full form for
-// `make sweeps`. Both make the same assertions.
+// `make rig NAME=sweeps`. Both make the same assertions.
 
-/** The options of each test that depends on `sweep()`. `make sweeps` runs only tests with this tag. */
+/** The options of each test that depends on `sweep()`. `make rig NAME=sweeps` runs only tests with this tag. */
 export const SWEEP = { tags: ['sweep'] };
 
 export function sweep<T>(short: T, full: T): T {

@@ -30,8 +30,10 @@ test.each([
 });
 
 test('a table names its machine only if the page names another', () => {
-  const line = methodLine('make calls');
+  const line = methodLine('make bench NAME=calls');
   const [machine] = line.split('. Load ');
-  expect(withoutKnownMachine(`Measured on ${machine}.\n<!-- a:start -->`, line)).toMatch(/^Load .* `make calls`\.$/);
+  expect(withoutKnownMachine(`Measured on ${machine}.\n<!-- a:start -->`, line)).toMatch(
+    /^Load .* `make bench NAME=calls`\.$/,
+  );
   expect(withoutKnownMachine(`Measured on a phone.\n<!-- a:start -->${line}`, line)).toBe(line);
 });

@@ -76,7 +76,7 @@ function complaintsAbout({ cells }: Row, constants: Readonly<Record<string, numb
   return complaints;
 }
 
-/** The measurements of `make attack` are left out, because they are no limits. */
+/** The measurements of `make rig NAME=attack` are left out, because they are no limits. */
 const page = ['docs/limits.md', 'docs/internals/limits.md']
   .map((path) => readText(path))
   .join('\n')

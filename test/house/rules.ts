@@ -275,7 +275,7 @@ const BANNED: readonly BannedWord[] = [
   {
     where: /^(test|bench|examples|scripts)\//,
     word: /dist\/(kernels|protocol|util|wire|maps|driver|transport|loadtest|pool|cluster|sim)\//,
-    why: 'dist/ has only what npm publishes; single modules are in modules/',
+    why: 'dist/ has only what npm publishes; import single modules from src/',
   },
   { where: /^src\//, word: /\bconsole\./, except: ['src/cli/'], why: 'a library is silent' },
   {

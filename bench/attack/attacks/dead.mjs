@@ -1,6 +1,6 @@
 // Claims again and again that a live member is dead.
 import { setTimeout as pause } from 'node:timers/promises';
-import { encodeDead } from '../../../modules/core/wire/messages.js';
+import { encodeDead } from '../../../src/core/wire/messages.ts';
 import { encoded } from '../wire.mjs';
 
 const PAUSE_MS = 1000;

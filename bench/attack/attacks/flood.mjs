@@ -1,6 +1,6 @@
 // Sends datagrams as fast as possible, each full of user messages. For each message the node looks up its
 // sender.
-import { encodeUser } from '../../../modules/core/wire/messages.js';
+import { encodeUser } from '../../../src/core/wire/messages.ts';
 import { compound, encoded } from '../wire.mjs';
 
 const MESSAGES = 255;

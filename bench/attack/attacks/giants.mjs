@@ -1,9 +1,9 @@
 // The longest messages that a node accepts: for its program, for a layer, and a list. Each is sent as it is,
 // and compressed to some KB.
-import { MESSAGE } from '../../../modules/core/wire/constants.js';
-import { encodeUserHeader } from '../../../modules/core/wire/messages.js';
-import { STREAM_LIMITS } from '../../../modules/core/wire/stream-limits.js';
-import { pack } from '../../../modules/core/wire/stream-job.js';
+import { MESSAGE } from '../../../src/core/wire/constants.ts';
+import { encodeUserHeader } from '../../../src/core/wire/messages.ts';
+import { STREAM_LIMITS } from '../../../src/core/wire/stream-limits.ts';
+import { pack } from '../../../src/core/wire/stream-job.ts';
 import { listOf } from '../wire.mjs';
 
 /** An encrypted frame must have room for the headers, too. */

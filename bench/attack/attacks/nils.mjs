@@ -1,5 +1,5 @@
 // Push/pulls with a million empty or nearly empty entries, compressed to a few KB.
-import { pack } from '../../../modules/core/wire/stream-job.js';
+import { pack } from '../../../src/core/wire/stream-job.ts';
 import { listOf, NIL } from '../wire.mjs';
 
 const STREAMS = 60;

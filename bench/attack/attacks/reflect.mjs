@@ -1,6 +1,6 @@
 // Datagrams full of questions whose answers should go to somebody else.
 import { setTimeout as pause } from 'node:timers/promises';
-import { encodeIndirectPing } from '../../../modules/core/wire/messages.js';
+import { encodeIndirectPing } from '../../../src/core/wire/messages.ts';
 import { compound, encoded, ping } from '../wire.mjs';
 
 const MESSAGES = 255;

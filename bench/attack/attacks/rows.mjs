@@ -1,11 +1,11 @@
 // Delta push-pulls with as many rows as a table may hold; compressed ones with many times more; and one that
 // asks for five million.
-import { chooseBackend } from '../../../modules/core/kernels/backend.js';
-import { lan } from '../../../modules/core/protocol/base/config.js';
-import { GossipEngine } from '../../../modules/core/protocol/engine.js';
-import { atOnce } from '../../../modules/core/util/sliced-task.js';
-import { pack } from '../../../modules/core/wire/stream-job.js';
-import { decodeSync, encodeSyncInTurns, SYNC_PART, SYNC_VERSION } from '../../../modules/core/wire/sync-message.js';
+import { chooseBackend } from '../../../src/core/kernels/backend.ts';
+import { lan } from '../../../src/core/protocol/base/config.ts';
+import { GossipEngine } from '../../../src/core/protocol/engine.ts';
+import { atOnce } from '../../../src/core/util/sliced-task.ts';
+import { pack } from '../../../src/core/wire/stream-job.ts';
+import { decodeSync, encodeSyncInTurns, SYNC_PART, SYNC_VERSION } from '../../../src/core/wire/sync-message.ts';
 import { pushPull } from '../wire.mjs';
 
 const MEMBERS = 100_000;

@@ -1,7 +1,7 @@
 // Opens many streams, and then sends on all of them at the same moment. Each message is cheap to send and
 // expensive to read, so the costs would add up in one pass of the event loop.
 import { setTimeout as pause } from 'node:timers/promises';
-import { LARGE_BYTES, pack } from '../../../modules/core/wire/stream-job.js';
+import { LARGE_BYTES, pack } from '../../../src/core/wire/stream-job.ts';
 import { listOf, NIL } from '../wire.mjs';
 
 const STREAMS = 80;

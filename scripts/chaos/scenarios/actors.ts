@@ -68,7 +68,7 @@ function hostOf(testbed: NamespaceTestbed, name: string): PostgresHost {
 }
 
 function startPrimary(testbed: NamespaceTestbed): Promise<PostgresServer> {
-  execFileSync(process.execPath, ['scripts/interop/main.mjs', '--prepare', 'postgres'], { cwd: ROOT });
+  execFileSync('scripts/run', ['scripts/interop/main.mjs', '--prepare', 'postgres'], { cwd: ROOT });
   return startPostgres(hostOf(testbed, DATABASE));
 }
 

@@ -1,6 +1,6 @@
 // Makes the pictures of the dashboard for README and the documents, from a real cluster with a failure in it.
 //
-//   node scripts/docs/pictures/main.mjs [--members 60]
+//   scripts/run scripts/docs/pictures/main.mjs [--members 60]
 //
 // Real members run in some processes on this machine. One process, a "rack" of six databases, is killed.
 // Chromium (CHROMIUM names it, else /usr/bin/chromium) then takes the pictures in both schemes:

@@ -32,9 +32,7 @@ const ownFile = import.meta.url === undefined ? '' : fileURLToPath(import.meta.u
  * The folder of the package, with a separator at its end. undefined when a bundler or a copy has moved this
  * code out of the package.
  */
-const packageRoot = /^(.*[\\/])((src|modules)[\\/]core[\\/]kernels|dist[\\/](cjs|esm|cli))[\\/][^\\/]+$/.exec(
-  ownFile,
-)?.[1];
+const packageRoot = /^(.*[\\/])(src[\\/]core[\\/]kernels|dist[\\/](cjs|esm|cli))[\\/][^\\/]+$/.exec(ownFile)?.[1];
 
 /**
  * Detects the C library. Linux has two (glibc and musl), and a binary for one does not run with the other. musl is

@@ -1,7 +1,7 @@
 // A process that has run out of file descriptors says so.
 import { spawnSync } from 'node:child_process';
 import { expect, it } from 'vitest';
-import { repoPath } from '../../helpers/files.ts';
+import { repoPath, TYPESCRIPT } from '../../helpers/files.ts';
 
 const PROGRAM = repoPath('test/helpers/no-descriptors.mjs');
 
@@ -9,7 +9,7 @@ const PROGRAM = repoPath('test/helpers/no-descriptors.mjs');
 it.runIf(process.platform !== 'win32')(
   'checks and streams that fail for lack of file descriptors log this cause',
   () => {
-    const args = ['-c', 'ulimit -n 256 && exec "$@"', 'sh', process.execPath, PROGRAM];
+    const args = ['-c', 'ulimit -n 256 && exec "$@"', 'sh', process.execPath, ...TYPESCRIPT, PROGRAM];
     const { stdout, stderr } = spawnSync('sh', args, { encoding: 'utf8', timeout: 100_000 });
     const cause = 'this process has run out of file descriptors (see ulimit -n)';
     expect(stdout.trim().split('\n').sort(), stderr).toEqual([

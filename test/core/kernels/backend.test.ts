@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { type Backend, chooseBackend, chooseBackendFrom } from '../../../src/core/kernels/backend.ts';
 import { loadNative, loadNativeFrom, nativeClass } from '../../../src/core/kernels/native.ts';
+import { TYPESCRIPT } from '../../helpers/files.ts';
 import { suiteFolder } from '../../helpers/folders.ts';
 
 const NOTHING_LOADED = (): { problem: string } => ({ problem: 'hearsay has no native code for beos-m68k' });
@@ -115,7 +116,7 @@ describe('loading the addon', () => {
     // In a separate process, because the loader looks for the addon only once.
     const script = `
       process.on('warning', (warning) => console.log(warning.name, warning.code, warning.message));
-      const { loadNative } = await import('./modules/core/kernels/native.js');
+      const { loadNative } = await import('./src/core/kernels/native.ts');
       const fs = (await import('node:module')).createRequire(import.meta.url)('node:fs');
       const real = fs.existsSync;
       fs.existsSync = () => true;
@@ -123,7 +124,9 @@ describe('loading the addon', () => {
       process.dlopen = () => { throw new Error('wrong ELF class'); };
       loadNative(); loadNative();
       fs.existsSync = real;`;
-    const done = spawnSync(process.execPath, ['--input-type=module', '-e', script], { encoding: 'utf8' });
+    const done = spawnSync(process.execPath, [...TYPESCRIPT, '--input-type=module', '-e', script], {
+      encoding: 'utf8',
+    });
     expect(done.stderr).not.toContain('Error');
     const lines = done.stdout.trim().split('\n');
     expect(lines[0]).toMatch(/^HearsayWarning HEARSAY_NATIVE_UNUSABLE .*\.node is there but does not load/);

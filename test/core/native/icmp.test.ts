@@ -17,7 +17,7 @@ test.runIf(canRun)('ICMP messages of every kind do not disturb a node', LONG, ()
   expect(String(built.stderr)).toBe('');
   const child = spawnSync(process.execPath, [repoPath('test/core/native/children/icmp.mjs')], {
     encoding: 'utf8',
-    // `make sanitizers` preloads a runtime, which must stay first.
+    // `make rig NAME=sanitizers` preloads a runtime, which must stay first.
     env: { ...process.env, LD_PRELOAD: `${process.env['LD_PRELOAD'] ?? ''} ${library}`.trim() },
     timeout: 60_000,
   });

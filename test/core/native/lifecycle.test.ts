@@ -2,7 +2,7 @@
 import { spawnSync } from 'node:child_process';
 import { describe, expect, test } from 'vitest';
 import { hasNativeClass, loadNative } from '../../../src/core/kernels/native.ts';
-import { repoPath } from '../../helpers/files.ts';
+import { repoPath, TYPESCRIPT } from '../../helpers/files.ts';
 
 /**
  * Runs a child process. Returns its output and how it ended: a crash appears as a signal, a memory leak on
@@ -13,7 +13,10 @@ function child(
   ...args: string[]
 ): { code: number | null; signal: string | null; out: string; err: string } {
   const path = repoPath(`test/core/native/children/${file}`);
-  const done = spawnSync(process.execPath, ['--expose-gc', path, ...args], { encoding: 'utf8', timeout: 60_000 });
+  const done = spawnSync(process.execPath, [...TYPESCRIPT, '--expose-gc', path, ...args], {
+    encoding: 'utf8',
+    timeout: 60_000,
+  });
   return { code: done.status, signal: done.signal, out: done.stdout.trim(), err: done.stderr.trim() };
 }
 

@@ -1,6 +1,6 @@
 // @module-tag long
 // Runs fuzz targets of the kernels for a second, after the inputs that once found a bug
-// (native/test/regressions). The long run is `make fuzz-native`.
+// (native/test/regressions). The long run is `make rig NAME=fuzz-native`.
 import { spawnSync } from 'node:child_process';
 import { existsSync, readdirSync } from 'node:fs';
 import { beforeAll, describe, expect, test } from 'vitest';

@@ -1,4 +1,3 @@
-import { pathToFileURL } from 'node:url';
 import { afterAll, afterEach } from 'vitest';
 import { GoHost } from '../peers/go-peer.ts';
 import type { OurNode } from '../peers/our-node.ts';
@@ -46,11 +45,6 @@ export interface Bench {
   start(kind: PeerKind, settings: PeerSettings): Promise<Peer>;
   go: PeerFactory;
   ours(settings: PeerSettings): Promise<OurNode>;
-}
-
-/** The library of an earlier release, whose folder is in this environment variable. */
-export function importRelease(variable: string) {
-  return import(pathToFileURL(`${process.env[variable]}/dist/esm/index.js`).href);
 }
 
 let serial = 0;

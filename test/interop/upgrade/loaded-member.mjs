@@ -39,8 +39,6 @@ const COMMANDS = {
   },
   async leave() {
     await COMMANDS.rest();
-    // The released version does not hand its last writes over by itself.
-    await Promise.allSettled(map.peers.map((peer) => map.exchange(peer)));
     await service.close();
     await cluster.leave({ lingerMs: 300 });
   },

@@ -1,17 +1,16 @@
-// Maps that members of an earlier release hold.
+// Maps that members of the last release hold.
 import { once } from 'node:events';
 import { Cluster } from 'hearsay';
 import { expect, onTestFinished, test } from 'vitest';
 import { parseMixed } from '../../../src/cluster/leaf/request.ts';
 import { bytesOf, textOf } from '../../../src/core/util/bytes.ts';
-import { importRelease } from '../helpers/harness.ts';
+import { released } from './last-release.ts';
 
 const PATIENT = { timeout: 60_000 };
 
 test('new members read and write the local maps of old ones, and keep the zones apart', {
   timeout: 300_000,
 }, async () => {
-  const released = await importRelease('INTEROP_RELEASED');
   const seeds = [];
   const start = async (release, zone) => {
     const name = `${zone}-${seeds.length}`;
@@ -36,10 +35,10 @@ test('new members read and write the local maps of old ones, and keep the zones 
   expect([maps.map((map) => textOf(map.get('db'))), readers.flatMap((one) => one.mapNames())]).toEqual([zones, []]);
 });
 
-test('an old member gets a steady flow of large values, although it refuses pushes on a link', {
+test('an old member gets a steady flow of large values', {
   timeout: 300_000,
 }, async () => {
-  const old = await (await importRelease('INTEROP_RELEASED')).Cluster.start({ name: 'old', bind: '127.0.0.1:0' });
+  const old = await released.Cluster.start({ name: 'old', bind: '127.0.0.1:0' });
   const writer = await Cluster.start({ name: 'new', bind: '127.0.0.1:0', seeds: [old.self.address] });
   onTestFinished(() => Promise.all([old.stop(), writer.stop()]));
   const messages = [];
@@ -50,4 +49,28 @@ test('an old member gets a steady flow of large values, although it refuses push
     await once(theirs, 'change');
   }
   expect([theirs.size, messages]).toEqual([10, []]);
+});
+
+test('writes, deletions and counters of both releases merge, and a new replica gets them from either', {
+  timeout: 300_000,
+}, async () => {
+  const seeds = [];
+  const open = async (release) => {
+    const cluster = await release.Cluster.start({ name: `m${seeds.length}`, bind: '127.0.0.1:0', seeds: [...seeds] });
+    onTestFinished(() => cluster.stop());
+    seeds.push(cluster.self.address);
+    return cluster.map('m');
+  };
+  const maps = [await open(released), await open({ Cluster })];
+  const keys = [];
+  for (const [writer, map] of maps.entries()) {
+    for (let i = 0; i < 500; i++) map.set(`${writer} ${i}`, 'v');
+    for (let i = 0; i < 500; i++) i % 2 ? map.delete(`${writer} ${i}`) : keys.push(`${writer} ${i}`);
+    map.counter('writes').add(1000);
+  }
+  maps.push(await open(released), await open({ Cluster }));
+  for (const map of maps)
+    await expect
+      .poll(() => [[...map.keys()].sort(), map.counter('writes').value], PATIENT)
+      .toEqual([keys.sort(), 2000]);
 });

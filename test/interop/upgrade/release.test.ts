@@ -1,4 +1,4 @@
-// A cluster of five releases, with programs and agents, is upgraded member by member while all of
+// A cluster of the last release, with programs and agents, is upgraded member by member while all of
 // them write maps and KV, offer services and broadcast.
 import { type ChildProcess, fork, spawn } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
@@ -8,16 +8,9 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import { freePort, stopChild } from '../helpers/children.ts';
+import { RELEASE } from './last-release.ts';
 
 const PRESENT = fileURLToPath(new URL('../../..', import.meta.url));
-const {
-  INTEROP_EARLIER: EARLIER = '',
-  INTEROP_PREVIOUS: PREVIOUS = '',
-  INTEROP_RELEASED: RELEASED = '',
-  INTEROP_UNROUTED: UNROUTED = '',
-  INTEROP_ROUTED: ROUTED = '',
-  INTEROP_LATEST: LATEST = '',
-} = process.env;
 const PROGRAM = fileURLToPath(new URL('loaded-member.mjs', import.meta.url));
 const POLL = { timeout: 30_000, interval: 200 };
 /** Writes that the cluster makes between two steps of the upgrade. */
@@ -181,8 +174,8 @@ class Agent {
   }
 }
 
-/** Starts six members with the builds `versions`, and restarts them one by one with each build of `rounds`. */
-async function roll(versions: readonly string[], rounds: readonly string[], variables: Variables): Promise<void> {
+/** Starts six members of the last release, and restarts them one by one with this build, and then with theirs again. */
+async function roll(variables: Variables): Promise<void> {
   const programs: Program[] = [];
   const agents: Agent[] = [];
   for (const name of ['p0', 'p1', 'p2', 'p3']) programs.push(new Program(name, await freePort()));
@@ -210,10 +203,9 @@ async function roll(versions: readonly string[], rounds: readonly string[], vari
     await vi.waitUntil(() => history.writes >= goal, POLL);
   };
 
-  for (const [i, member] of all.entries())
-    await member.start(versions[i] as string, seedsOf(all.slice(0, i)), variables(versions[i] as string));
+  for (const [i, member] of all.entries()) await member.start(RELEASE, seedsOf(all.slice(0, i)), variables(RELEASE));
   await untilWhole();
-  for (const root of rounds) {
+  for (const root of [PRESENT, RELEASE]) {
     for (const member of all) {
       await member.leave();
       await member.start(root, seedsOf(all.filter((other) => other !== member)), variables(root));
@@ -243,18 +235,14 @@ async function roll(versions: readonly string[], rounds: readonly string[], vari
   expect([...history.expected.values()].flat().length).toBeGreaterThan(all.length * WRITES_PER_STEP);
 }
 
-// Guarantee release-3
-it('an upgrade from six releases under load loses no member, write, instance or broadcast', async () => {
-  await roll([LATEST, RELEASED, PREVIOUS, UNROUTED, EARLIER, ROUTED], [PRESENT], () => ({}));
-}, 240_000);
-
 const KEY = Buffer.alloc(32, 7).toString('base64');
 
+// Guarantee release-3
 it.each<[string, Variables]>([
   ['a key', () => ({ GOSSIP_KEY: KEY, HEARSAY_KEYS: KEY })],
   ["'none'", (root) => (root === PRESENT ? { HEARSAY_KEYS: 'none' } : {})],
 ])(
-  'an upgrade from the latest release and back loses nothing, with %s',
-  (_, variables) => roll(Array(6).fill(LATEST), [PRESENT, LATEST], variables),
+  'an upgrade from the last release and back, under load, loses no member, write, instance or broadcast, with %s',
+  (_, variables) => roll(variables),
   480_000,
 );

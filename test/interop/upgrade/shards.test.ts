@@ -1,19 +1,15 @@
 import { Cluster } from 'hearsay';
 import { expect, test } from 'vitest';
-import { bench, importRelease } from '../helpers/harness.ts';
+import { bench } from '../helpers/harness.ts';
+import { released } from './last-release.ts';
 
 const { cleanup } = bench();
 const textOf = (bytes: Uint8Array): string => Buffer.from(bytes).toString();
 
-test.each([
-  ['INTEROP_PREVIOUS', 1],
-  ['INTEROP_PREVIOUS', 3],
-  ['INTEROP_RELEASED', 3],
-] as const)(
-  'a rolling upgrade of shard hosts and its rollback lose no state (%s, quorum %i)',
+test.each([1, 3])(
+  'a rolling upgrade of shard hosts and its rollback lose no state (quorum %i)',
   { timeout: 120_000 },
-  async (variable, quorum) => {
-    const released = await importRelease(variable);
+  async (quorum) => {
     const options = { bind: '127.0.0.1:0', profile: 'lan' } as const;
     const client: Cluster = await released.Cluster.start({ name: 'client', ...options });
     cleanup.add(() => client.stop());
@@ -23,7 +19,7 @@ test.each([
       cleanup.add(() => host.stop());
       host.shards('counters', {
         quorum,
-        ...(version === Cluster && { minUptimeMs: 300 }),
+        minUptimeMs: 300,
         gain: ({ state }) => new Map<string, number>(state && JSON.parse(textOf(state))),
         answer: (counts, { key }) => counts.set(key, (counts.get(key) ?? 0) + 1).get(key),
         lose: (counts) => JSON.stringify([...counts]),

@@ -1,5 +1,5 @@
 // @module-tag long
-// Runs the experiments with small numbers, so that they keep working. `make papers` runs them in full size.
+// Runs the experiments with small numbers, so that they keep working. `make bench NAME=papers` runs them in full size.
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import { demers } from '../../../bench/papers/demers.ts';

@@ -51,7 +51,7 @@ export const averaging: LayerKind<undefined> = {
  *
  * Exchanges may overlap without changing the sum. The answer to a push holds the amount by which the receiver's value
  * rose, and the sender subtracts that amount from whatever value it has by then. A lost push does no harm. A lost
- * answer makes the sum wrong by this amount, so packet loss makes the estimate less exact (`make papers PAPER=estimate`
+ * answer makes the sum wrong by this amount, so packet loss makes the estimate less exact (`make bench NAME=papers PAPER=estimate`
  * measures it).
  */
 class Averagings implements Layer {

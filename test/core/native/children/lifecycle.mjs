@@ -1,9 +1,9 @@
 // A process that brings a native handle to one stage of its life, and ends there. lifecycle.test.ts runs it
 // with --expose-gc.
 import { parentPort, Worker } from 'node:worker_threads';
-import { chooseBackend } from '../../../../modules/core/kernels/backend.js';
-import { HEADER } from '../../../../modules/core/kernels/layout.js';
-import { nativeClass } from '../../../../modules/core/kernels/native.js';
+import { chooseBackend } from '../../../../src/core/kernels/backend.ts';
+import { HEADER } from '../../../../src/core/kernels/layout.ts';
+import { nativeClass } from '../../../../src/core/kernels/native.ts';
 import { makeTurn } from './turn.mjs';
 
 const backend = () => chooseBackend('native');

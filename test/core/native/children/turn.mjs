@@ -1,6 +1,6 @@
 // A thread's use of all its kernels in one turn: decode, merge, probe, digest, delta, pack. For the children
 // of lifecycle.test.ts.
-import { CODEC, DELTA, PACKET } from '../../../../modules/core/kernels/layout.js';
+import { CODEC, DELTA, PACKET } from '../../../../src/core/kernels/layout.ts';
 
 /** alive: node alpha at 10.0.0.1:7946, incarnation 1. */
 const ALIVE = Buffer.from(

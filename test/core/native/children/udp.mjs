@@ -2,8 +2,8 @@
 // --expose-gc.
 import { once } from 'node:events';
 import { parentPort, Worker } from 'node:worker_threads';
-import { nativeClass } from '../../../../modules/core/kernels/native.js';
-import { BATCH_PACKETS, DESCRIPTOR, DESCRIPTORS_BYTES, SLOT_BYTES } from '../../../../modules/core/transport/udp-layout.js';
+import { nativeClass } from '../../../../src/core/kernels/native.ts';
+import { BATCH_PACKETS, DESCRIPTOR, DESCRIPTORS_BYTES, SLOT_BYTES } from '../../../../src/core/transport/udp-layout.ts';
 import { freePort } from '../../../../scripts/helpers/programs.mjs';
 
 const LOCALHOST = new Uint8Array([127, 0, 0, 1]);

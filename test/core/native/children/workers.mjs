@@ -1,7 +1,7 @@
 // Threads load the addon again and again, and are terminated in the middle of their calls. All of them read
 // and write in one process. Prints the number of loads. lifecycle.test.ts runs it.
 import { isMainThread, parentPort, Worker, workerData } from 'node:worker_threads';
-import { chooseBackend } from '../../../../modules/core/kernels/backend.js';
+import { chooseBackend } from '../../../../src/core/kernels/backend.ts';
 import { makeTurn } from './turn.mjs';
 
 const THREADS = 4;

@@ -6,7 +6,7 @@ import { LONG } from '../../../helpers/long.ts';
 import { HostileConversations } from './hostile.ts';
 import { bytes, randomPair } from './pair.ts';
 
-// `make fuzz` does the same with other seeds and many more messages.
+// `make rig NAME=fuzz` does the same with other seeds and many more messages.
 it('damaged messages never throw, and the stores still become equal', LONG, () => {
   const hostile = new HostileConversations(1);
   const reasons = new Map<string, number>();

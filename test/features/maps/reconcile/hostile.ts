@@ -1,4 +1,4 @@
-// Damaged messages in the middle of real conversations. `make fuzz` runs hundreds of thousands, a test runs
+// Damaged messages in the middle of real conversations. `make rig NAME=fuzz` runs hundreds of thousands, a test runs
 // thousands.
 import { RegisterStore } from '../../../../bench/state/register-store.ts';
 import { toHex } from '../../../../src/core/util/bytes.ts';

@@ -203,8 +203,8 @@ export function describeSocketIoDifferential(project: Project): void {
       expect(warnings.at(-1)).toMatch(/connectionStateRecovery/);
     });
 
-    it.runIf(process.env['INTEROP_PREVIOUS'])('works in both directions with a server of release 8f92703', async () => {
-      const released = createRequire(join(process.env['INTEROP_PREVIOUS'] as string, 'package.json'));
+    it.runIf(process.env['INTEROP_RELEASE'])('works in both directions with a server of the last release', async () => {
+      const released = createRequire(join(process.env['INTEROP_RELEASE'] as string, 'package.json'));
       const seeds: string[] = [];
       const pair = [await serve({ adapter: await hearsayAdapter(seeds, released) })];
       pair.push(await serve({ adapter: await hearsayAdapter(seeds) }));
