@@ -3,7 +3,8 @@ import { once } from 'node:events';
 import { text } from 'node:stream/consumers';
 
 /** ip and nft are not in the PATH of an ordinary user. */
-const ENV = { ...process.env, PATH: `${process.env['PATH']}:/usr/sbin:/sbin` };
+/** A namespace reaches no public host, and loading their certificates triples the start of Node. */
+const ENV = { ...process.env, PATH: `${process.env['PATH']}:/usr/sbin:/sbin`, NODE_EXTRA_CA_CERTS: '' };
 const AS_USER = process.getuid?.() !== 0;
 const UNSHARE = ['unshare', ...(AS_USER ? ['--user', '--map-root-user'] : []), '--net', '--mount'];
 /** Keeps a namespace alive until its standard input closes, so none outlives this process. */

@@ -3,7 +3,7 @@
 set -euo pipefail
 if [[ $(node --version) != v$1.* ]]; then
   folder=$PWD/out/node-$1
-  [[ -x $folder/node_modules/.bin/node ]] || npm install --prefix "$folder" --no-audit --no-fund --loglevel=error "node@$1"
+  [[ -x $folder/node_modules/.bin/node ]] || npm install --prefix "$folder" --no-audit --no-fund --loglevel=error "node@$1" >&2
   PATH=$folder/node_modules/.bin:$PATH
   [[ $(node --version) == v$1.* ]] || { echo "on-node: Node $1 could not be installed" >&2 && exit 1; }
 fi

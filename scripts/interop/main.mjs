@@ -28,6 +28,7 @@ const CI = ['1', 'true'].includes(process.env.CI ?? '');
 /**
  * `prepare` installs what the suite needs and returns its environment variables, without the prefix INTEROP_.
  * It throws Unavailable when the suite cannot run here. `wrapper` returns the command that runs the suite.
+ * The tests of a suite with `usesRegistry` install packages themselves.
  * Only suites with `hasBaseline` run under --baseline. Those with `isLong` run only when they are named.
  */
 const SUITES = {
@@ -43,7 +44,7 @@ const SUITES = {
   upgrade: { prepare: () => ({ ...preparePostgres(), RELEASE: buildLastRelease() }) },
   tools: { prepare: () => ({ TOOLS: installPackages('tools') }) },
   runtimes: { prepare: () => ({ TOOLS: installPackages('tools') }) },
-  installs: { prepare: () => ({ TOOLS: installPackages('tools'), ...prepareManagers() }) },
+  installs: { usesRegistry: true, prepare: () => ({ TOOLS: installPackages('tools'), ...prepareManagers() }) },
   readme: { wrapper: isolation, prepare: prepareManagers },
   compilers: { prepare: () => ({ ZIG: installZig() }) },
   ipv6: { wrapper: isolation },
@@ -102,6 +103,7 @@ const SUITES = {
   },
   adapters: {
     prepare: () => ({
+      ...installNodes(),
       ADAPTERS: installPackages('adapters'),
       RELEASE: optional('adapters beside the last release', buildLastRelease),
       // The other tests of the suite run without Redis, but its absence is reported.
@@ -109,7 +111,7 @@ const SUITES = {
     }),
   },
   frameworks: { prepare: prepareFrameworks },
-  shutdown: { isLong: true, prepare: prepareFrameworks },
+  shutdown: { isLong: true, prepare: () => ({ ...installNodes(), ...prepareFrameworks() }) },
   macos: { wrapper: () => checkedNamespace(LIKE_MACOS) },
 };
 
@@ -345,6 +347,13 @@ function prepareFrameworks() {
   return { FRAMEWORKS: installPackages('frameworks'), NEWEST_NODE: installNode(NEWEST_NODE) };
 }
 
+/** Installs the versions of Node that tests reach through on-node.sh. */
+function installNodes() {
+  for (const major of ['20', '22', '24'])
+    if (run('scripts/checks/on-node.sh', [major, 'true']).status !== 0) throw new Unavailable(`it needs Node ${major}`);
+  return {};
+}
+
 function prepareManagers() {
   return { MANAGERS: installPackages('readme'), NEWEST_NODE: installNode(NEWEST_NODE) };
 }
@@ -467,6 +476,8 @@ function runSuite({ suite, wrapper }) {
   };
   const variables = Object.assign(flags, ...ready.map((one) => one.variables));
   const env = { ...process.env };
+  // Loading certificates triples the start of each process.
+  if (!SUITES[suite].usesRegistry) delete env.NODE_EXTRA_CA_CERTS;
   for (const [name, value] of Object.entries(variables)) env[`INTEROP_${name}`] = value;
   const vitest = join(root, 'node_modules', 'vitest', 'vitest.mjs');
   const files = options.filesOf(suite);

@@ -9,6 +9,7 @@ import { Cluster } from 'hearsay';
 import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
 import { type PostgresServer, startPostgres } from '../../../scripts/helpers/postgres.ts';
 import { ROOT, readText } from '../../helpers/files.ts';
+import { sweep } from '../../helpers/sweep.ts';
 import { freePort, runChild, stopChild } from '../helpers/children.ts';
 import { startNginx } from './nginx.ts';
 
@@ -217,7 +218,7 @@ async function checkFaults(servers: Program[]): Promise<void> {
 }
 
 // Guarantee shutdown-1
-test('behind nginx, ten rolling restarts lose no request, no actor and no message', { timeout: 400_000 }, async () => {
+test('behind nginx, rolling restarts lose no request, no actor and no message', { timeout: 400_000 }, async () => {
   appendFileSync(
     join(folder, 'app.mjs'),
     "cluster.subscribe('events', ({ data }) => cluster.publish('echo', data));\n",
@@ -261,7 +262,7 @@ test('behind nginx, ten rolling restarts lose no request, no actor and no messag
   const load = [post, post, post, post].map((request) => repeat(request).catch(note));
   for (const _ of ports) repeat(stream).catch(note);
 
-  for (let restart = 0; restart < 10; restart++) {
+  for (let restart = 0; restart < sweep(ports.length + 1, 10); restart++) {
     const i = restart % ports.length;
     servers[i].child.kill('SIGTERM');
     await expect.poll(async () => (await fetch(url(i, '/healthz'))).status, POLL).toBe(503);

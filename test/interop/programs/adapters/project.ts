@@ -103,7 +103,6 @@ export class Project {
 export type Remote = ReturnType<Project['remote']>;
 
 export async function nodeOf(major: number): Promise<string> {
-  if (process.versions.node.startsWith(`${major}.`)) return process.execPath;
-  const args = ['-y', '--prefer-offline', '-p', `node@${major}`, '--', 'node', '-p', 'process.execPath'];
-  return (await run('npx', args)).stdout.trim();
+  const { stdout } = await run('scripts/checks/on-node.sh', [`${major}`, 'node', '-p', 'process.execPath']);
+  return stdout.trim();
 }

@@ -3,14 +3,15 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Cluster } from 'hearsay';
 import { afterAll, expect, onTestFinished, test } from 'vitest';
+import { sweep } from '../../../helpers/sweep.ts';
 import { PATIENCE, Project, recipe, TOOLS } from './project.ts';
 
 const project = new Project();
 afterAll(() => project.remove());
 
-const [RELOADS, WORKERS, ACTORS] = [10, 3, 200];
+const [RELOADS, WORKERS, ACTORS] = [sweep(2, 10), 3, 200];
 
-test('ten reloads of PM2 under load lose no request and no actor', { timeout: 900_000 }, async () => {
+test('reloads of PM2 under load lose no request and no actor', { timeout: 900_000 }, async () => {
   project.write({ 'counter.mjs': recipe('counter.mjs'), 'ecosystem.config.cjs': recipe('ecosystem.config.cjs') });
   const PM2_HOME = mkdtempSync(join(tmpdir(), 'pm2-'));
   // Without this file, PM2 looks for updates at its first start.
