@@ -46,8 +46,6 @@ interface LoadTestCommandOptions {
   readonly keys?: boolean;
   readonly zones?: number;
   readonly threads?: number;
-  /** Deprecated alias of `threads`. */
-  readonly shards?: number;
   readonly seed: number;
   readonly simulate?: boolean;
   readonly json?: string;
@@ -116,12 +114,11 @@ interrupted.`,
     .addOption(new Option('--keys', 'encrypt all traffic').conflicts('simulate'))
     .option('--zones <number>', 'divide the nodes among this many zones (default: no zones)', integer(1, ZONES_MAX))
     .option('--threads <number>', 'threads (default: one per CPU core)', integer(1, 64))
-    .option('--shards <number>', 'the same as --threads', integer(1, 64))
     .addOption(
       new Option(
         '--simulate',
         'run the same scenario in the simulator, in virtual time and on the network of a LAN',
-      ).conflicts(['threads', 'shards', 'udp']),
+      ).conflicts(['threads', 'udp']),
     )
     .option('-s, --seed <number>', 'random seed', integer(0, 2 ** 32 - 1), 1)
     .option('--json <file>', 'write the report to this file ("-": standard output)', outputFile)
@@ -137,7 +134,7 @@ interrupted.`,
 async function runLoadTestCommand(options: LoadTestCommandOptions, command: Command): Promise<number> {
   const terminal = new Terminal(options.quiet === true || options.json === '-' || options.html === '-');
   const { bold, dim, red, yellow } = terminal.color;
-  const threads = Math.min(options.threads ?? options.shards ?? availableParallelism(), options.nodes);
+  const threads = Math.min(options.threads ?? availableParallelism(), options.nodes);
   const { zones = 0, tuning = {}, profile = profileFor(tuning) } = options;
   let scenario: Scenario;
   let backend: Backend;

@@ -88,7 +88,7 @@ test.each(hasNative ? [LOAD_TEST, BENCH] : [LOAD_TEST])('%s --html - prints only
 });
 
 test('the reports of a load test name its settings, and their command repeats it', async () => {
-  const flags = '-n 12 --keys --zones 2 --loss 0.00001% --duration 1s --settle 1 --no-rehearsal --shards 1 -s 7';
+  const flags = '-n 12 --keys --zones 2 --loss 0.00001% --duration 1s --settle 1 --no-rehearsal --threads 1 -s 7';
   const tuning = '--tuning fastSuspicionMs=30000 --tuning ringIntervalMs=500';
   const first = await shell(`hearsay loadtest ${flags} ${tuning} --json - --html r.html`);
   const report = JSON.parse(first.stdout);

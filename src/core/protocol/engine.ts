@@ -339,11 +339,6 @@ export class GossipEngine {
     return this.#parts.phi.phi(nowMs, name);
   }
 
-  /** @deprecated Use Cluster.estimate(). The result's detail is the number of members. */
-  estimate(nowMs: number, cycles?: number): number {
-    return this.commandLayer(nowMs, 'averaging', 'estimate', { cycles });
-  }
-
   /** Calls a command of a layer. The result contains its answer as `value`. Throws ERR_LAYER_UNKNOWN. */
   commandLayer(nowMs: number, layer: string, name: string, args?: unknown): number {
     this.#advance(nowMs);

@@ -121,14 +121,6 @@ export interface LayerKind<Options = unknown> {
    * @internal Capability bits, such as MAPS_BIT, that a member with this layer also sets in its announced layer mask.
    */
   readonly abilities?: number;
-  /**
-   * @internal The deprecated counters in the engine's statistics that a layer maintains. Only hearsay's own layers have
-   * them.
-   */
-  readonly deprecatedCounters?: {
-    readonly received: 'averagesReceived' | 'stateMessagesReceived';
-    readonly refused?: 'averagesRefused';
-  };
   /** Creates the layer for one node. */
   create(port: LayerPort, options: Options): Layer;
 }

@@ -34,8 +34,6 @@ export const ERROR_CODES = [
   'ERR_TRANSPORT_FAILED',
   'ERR_TIMEOUT',
   'ERR_LAYER_FAILED',
-  // Deprecated, and never thrown: estimate() rejects with ERR_LAYER_FAILED or ERR_LAYER_UNKNOWN.
-  'ERR_ESTIMATE_FAILED',
   'ERR_MAP_LIMIT',
   'ERR_MAP_CLOSED',
   'ERR_MAP_UNAVAILABLE',

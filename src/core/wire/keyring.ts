@@ -65,14 +65,6 @@ export class Keyring {
     });
   }
 
-  /**
-   * @internal
-   * @deprecated Use onChange().
-   */
-  onPrimary(listener: () => void): () => void {
-    return this.onChange(listener);
-  }
-
   /** All keys, primary first. Do not change the bytes. */
   get keys(): readonly Uint8Array[] {
     return this.#keys;

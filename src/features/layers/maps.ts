@@ -38,7 +38,6 @@ export const maps: BuiltInKind<Maps> = {
   name: 'maps',
   abilities: MAPS_BIT,
   limits: { bodyBytes: 20 * 1048576, perSecond: 20_000, answers: 0 },
-  deprecatedCounters: { received: 'stateMessagesReceived' },
   create: (port) => new Maps(port),
 };
 

@@ -50,8 +50,6 @@ export interface Checker {
   packet?(node: SimNode, bytes: Uint8Array, nowMs: number): void;
   /** At the end of each run() or until(). */
   afterRun?(simulation: Simulation): void;
-  /** @deprecated Another name for afterRun(). */
-  settle?(simulation: Simulation): void;
 }
 
 /** A checker that implements the optional method `Method`. */
@@ -241,7 +239,6 @@ export class Simulation {
         `node ${JSON.stringify(name)} was started again; take its new Cluster from cluster()`,
       );
     });
-    // In a mixed trial, the Cluster of an earlier release lacks this method.
     for (const { cluster } of this.nodes.values()) cluster?.[MEET]?.(name);
     return node.cluster;
   }
@@ -518,10 +515,7 @@ export class Simulation {
   }
 
   #afterRun(): void {
-    for (const checker of this.#checkers) {
-      checker.afterRun?.(this);
-      if (checker.settle !== checker.afterRun) checker.settle?.(this);
-    }
+    for (const checker of this.#checkers) checker.afterRun?.(this);
   }
 
   #rejoinerOf(node: SimNode, driver: NodeDriver, clock: SimWorld, names: readonly string[] = []): Rejoiner {

@@ -171,14 +171,6 @@ export interface EngineStats {
   layerMessagesRefused: number;
   /** Messages for a layer that this node does not have. */
   layerMessagesUnknown: number;
-  /** @deprecated The part of `layerMessagesReceived` that belongs to estimate(). */
-  averagesReceived: number;
-  /** @deprecated The part of `layerMessagesRefused` that belongs to estimate(). */
-  averagesRefused: number;
-  /** @deprecated The part of `layerMessagesReceived` that belongs to maps. */
-  stateMessagesReceived: number;
-  /** @deprecated Always 0: a full inbox is processed at once, so it never causes a datagram to be dropped. */
-  inboxFull: number;
   /** Answers that a layer tried to send, but that were dropped because they exceeded the layer's limits. */
   layerAnswersRefused: number;
   /** Layers that were stopped because they threw or took too long. */
@@ -279,10 +271,6 @@ export function createStats(): EngineStats {
     layerMessagesReceived: 0,
     layerMessagesRefused: 0,
     layerMessagesUnknown: 0,
-    averagesReceived: 0,
-    averagesRefused: 0,
-    stateMessagesReceived: 0,
-    inboxFull: 0,
     layerAnswersRefused: 0,
     layersStopped: 0,
     userMessagesReceived: 0,

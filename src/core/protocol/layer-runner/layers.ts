@@ -172,7 +172,6 @@ export class Layers {
       return;
     }
     stats.layerMessagesReceived++;
-    if (running.kind.deprecatedCounters) stats[running.kind.deprecatedCounters.received]++;
     const member =
       from >= 0 ? this.#refs.at(from) : new UnverifiedMember(address ?? NOWHERE, address ? message.length : 0);
     if (from >= 0) running.heard.add(member);
@@ -593,7 +592,6 @@ export class Layers {
       },
       refuse: () => {
         stats.layerMessagesRefused++;
-        if (running.kind.deprecatedCounters?.refused) stats[running.kind.deprecatedCounters.refused]++;
       },
       emit: (body, from) => this.#emit(running, body, from),
     };

@@ -39,7 +39,6 @@ export const averaging: LayerKind<undefined> = {
   name: 'averaging',
   // The rate limit per member is high, because in a cluster of two all exchanges are with the same member.
   limits: { bodyBytes: AVERAGE_BYTES, perSecond: 1000, answers: 1 },
-  deprecatedCounters: { received: 'averagesReceived', refused: 'averagesRefused' },
   create: (port) => new Averagings(port),
 };
 

@@ -18,10 +18,6 @@ export interface ReplicaStats {
   entriesByExchange: number;
   /** Unreadable messages. */
   messagesRefused: number;
-  /** @deprecated Always Number.MAX_SAFE_INTEGER: writes are not limited. */
-  readonly writesAllowed: number;
-  /** @deprecated The number of writes that this node made between its last two anti-entropy exchanges as initiator. */
-  writesWanted: number;
 }
 
 export function newReplicaStats(): ReplicaStats {
@@ -35,7 +31,5 @@ export function newReplicaStats(): ReplicaStats {
     entriesByRumor: 0,
     entriesByExchange: 0,
     messagesRefused: 0,
-    writesAllowed: Number.MAX_SAFE_INTEGER,
-    writesWanted: 0,
   };
 }

@@ -140,7 +140,6 @@ export class Replica {
   #collectedMs: number;
   /** Records of this node's previous replica, which the next work() applies. */
   #inherited: StateEntry[] = [];
-  #writtenBefore = 0;
   /** The bytes of the values that exchanges have sent. */
   #sentBytes = 0;
   /** Limits the bytes that we send in answer to other members' requests. */
@@ -466,8 +465,6 @@ export class Replica {
     const strategy = this.#isKeyless(peer) ? CHECKSUM_FIRST : STRATEGY_BY_NAME[this.#options.strategy];
     const chosen = this.#schedule.takeFull() && strategy !== CHECKSUM_FIRST ? RANGE : strategy;
     this.stats.exchanges++;
-    this.stats.writesWanted = this.store.stats.written - this.#writtenBefore;
-    this.#writtenBefore = this.store.stats.written;
     this.#exchanges.begin(nowMs, peer, { ...opening, strategy: chosen, salt: this.#prng.next() });
   }
 

@@ -13,11 +13,6 @@ const DATAGRAM_BYTES_MAX = 65_507;
  */
 export class BoundsChecker implements Checker {
   readonly name = 'bounds';
-  /** @deprecated Another name for afterRun(). */
-  declare settle: (simulation: Simulation) => void;
-  static {
-    BoundsChecker.prototype.settle = BoundsChecker.prototype.afterRun;
-  }
   /** The largest number of members that any node has known, including spoofed ones. */
   #members = 0;
 

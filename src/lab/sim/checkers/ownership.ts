@@ -10,11 +10,6 @@ import type { Checker, Simulation } from '../simulation.ts';
  */
 export class OwnershipChecker implements Checker {
   readonly name = 'ownership';
-  /** @deprecated Another name for afterRun(). */
-  declare settle: (simulation: Simulation) => void;
-  static {
-    OwnershipChecker.prototype.settle = OwnershipChecker.prototype.afterRun;
-  }
   /** The highest incarnation of each member in all its processes. */
   readonly #highest = new Map<string, number>();
 

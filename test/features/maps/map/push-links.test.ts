@@ -25,7 +25,7 @@ it('an isolated push opens no link, and a steady flow bypasses the engines', asy
   const { clusters, delays, write } = await flow(4000);
   await write(20);
   expect((await clusters[0].stats()).links).toBeUndefined();
-  const received = async () => (await clusters[1].stats()).engine.stateMessagesReceived;
+  const received = async () => (await clusters[1].stats()).engine.layerMessagesReceived;
   const before = await received();
   await write(2000);
   expect((await received()) - before).toBeLessThan(30);
