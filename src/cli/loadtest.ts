@@ -191,7 +191,7 @@ async function runLoadTestCommand(options: LoadTestCommandOptions, command: Comm
   for (const problem of report.overload) terminal.line(`  ${yellow('the machine, not the protocol:')} ${problem}`);
   if (report.differences) terminal.line(dim('\n  how these nodes differ from a Cluster'));
   for (const difference of report.differences ?? []) terminal.line(dim(`    ${difference}`));
-  const sockets = report.packets === 'simulated' ? {} : { threads, shards: undefined, udp: report.packets };
+  const sockets = report.packets === 'simulated' ? {} : { threads, udp: report.packets };
   const problem = problemOf(report, options.maxP99);
   const head = {
     ...provenanceOf(command, { nodes: options.nodes, backend: backend.name, ...sockets }),

@@ -1,8 +1,10 @@
 import { expect, test } from 'vitest';
 import { withoutInternalMembers } from '../../scripts/build/internal-members.ts';
 
-test('the declarations lose their internal members, except those that a release has published', () => {
-  const kept = ['/** Public. */', 'close(): void;', '/** @internal Released. */', 'push(item: T): void;'];
+const classOf = (lines) => `export declare class EventBuffer<T> {\n${lines.map((line) => `    ${line}\n`).join('')}}\n`;
+
+test('the declarations lose their internal members', () => {
+  const kept = ['/** Public. */', 'close(): void;'];
   const internal = [
     '/**',
     ' * @internal',
@@ -13,7 +15,10 @@ test('the declarations lose their internal members, except those that a release 
     '/** @internal */',
     'readonly a: 1;',
   ];
-  const classOf = (lines) =>
-    `export declare class EventBuffer<T> {\n${lines.map((line) => `    ${line}\n`).join('')}}\n`;
   expect(withoutInternalMembers(classOf([...internal, ...kept, ...internal]))).toBe(classOf(kept));
+});
+
+test('a class whose constructor is internal cannot be constructed', () => {
+  const declared = classOf(['/** @internal */', 'constructor(capacity: number);']);
+  expect(withoutInternalMembers(declared)).toBe(classOf(['protected constructor();']));
 });
