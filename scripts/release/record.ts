@@ -1,7 +1,7 @@
 // Records a released commit in test/released/: `make rig NAME=record-release ARGS=...`. It builds the commit, and lets it
 // write a file of each stored format and read it again.
 import { deepStrictEqual } from 'node:assert';
-import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { buildCommit, ROOT } from './build.ts';
 import { readHandoff, readTables, writeHandoff, writeTables } from './stored-actors.ts';
@@ -18,13 +18,14 @@ if (build === undefined) {
 const folder = join(ROOT, 'test', 'released', commit);
 rmSync(folder, { recursive: true, force: true });
 mkdirSync(folder, { recursive: true });
-const expected = (kind: string, value: unknown): void =>
-  writeFileSync(join(folder, `${kind}.expected.json`), `${JSON.stringify(value, undefined, 1)}\n`);
+const expected = (kind: string): unknown =>
+  JSON.parse(readFileSync(join(folder, '..', `${kind}.expected.json`), 'utf8'));
 
 writeMap(build, join(folder, 'map.snapshot'));
-expected('map', await readMap(build, join(folder, 'map.snapshot')));
+deepStrictEqual(await readMap(build, join(folder, 'map.snapshot')), expected('map'));
 await writeAgent(build, join(folder, 'agent'));
-expected('agent', await readAgent(build, join(folder, 'agent')));
+const agent = await readAgent(build, join(folder, 'agent'));
+writeFileSync(join(folder, 'agent.expected.json'), `${JSON.stringify(agent, undefined, 1)}\n`);
 await writeMembers(build, join(folder, 'members.json'));
 for (const kind of ['actors', 'alarms']) {
   const hasAlarms = kind === 'alarms';
@@ -33,8 +34,7 @@ for (const kind of ['actors', 'alarms']) {
   const packages = join(ROOT, 'out', 'interop', 'postgres');
   await writeHandoff(build, handoff, hasAlarms);
   await writeTables(build, tables, packages, hasAlarms);
-  const states = await readHandoff(build, handoff, hasAlarms);
-  deepStrictEqual(await readTables(build, tables, packages, hasAlarms), states);
-  expected(kind, states);
+  deepStrictEqual(await readHandoff(build, handoff, hasAlarms), expected(kind));
+  deepStrictEqual(await readTables(build, tables, packages, hasAlarms), expected(kind));
 }
 console.log(`recorded test/released/${commit}`);

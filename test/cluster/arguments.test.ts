@@ -1,6 +1,6 @@
 import type { Cluster } from 'hearsay';
 import { describe, expect, it } from 'vitest';
-import { startNode, startNodes } from '../helpers/clusters.ts';
+import { nextEvent, startNode, startNodes } from '../helpers/clusters.ts';
 import { LONG } from '../helpers/long.ts';
 
 const HEX = 'a1'.repeat(16);
@@ -156,4 +156,27 @@ it('the stack of an error names the line of the program that made the call', asy
     await cluster.send('nobody', 'x');
   };
   await expect(myProgram()).rejects.toSatisfy((error: Error) => error.stack?.includes('myProgram') === true);
+});
+
+// Guarantee release-1
+it('the functions of keys may be taken off their object', async () => {
+  const [first, second] = [1, 2].map((byte) => new Uint8Array(16).fill(byte)) as [Uint8Array, Uint8Array];
+  const { list, add, use, remove } = (await startNode('a', { keys: [first] })).keys;
+  await add(second);
+  await use(second);
+  await remove(first);
+  expect(await list()).toEqual([second]);
+});
+
+it.each([
+  [65_501, false],
+  [20 * 1024 * 1024, true],
+])('send() without keys carries %d bytes to another member', LONG, async (length, reliable) => {
+  const [a, b] = await startNodes(['a', 'b'], { profile: 'lan' });
+  if (!a || !b) throw new Error('no cluster');
+  const arrived = nextEvent(b, 'message');
+  await a.send('b', new Uint8Array(length), { reliable });
+  const { from, data } = await arrived;
+  expect([from, data.length]).toEqual(['a', length]);
+  await expect(a.send('b', new Uint8Array(length + 1), { reliable })).rejects.toThrow(`at most ${length} bytes`);
 });

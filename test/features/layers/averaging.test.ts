@@ -172,3 +172,7 @@ describe('the message of an averaging', () => {
     expect(parseAverage(fromHex(hex))).toBeUndefined();
   });
 });
+
+it('estimate() takes up to 255 cycles', async () => {
+  expect(await cluster(2).cluster('n0').estimate({ cycles: 255 })).toBeCloseTo(2);
+});

@@ -43,7 +43,7 @@ async function load(name: string, kind: string, commit: string) {
   return {
     pool,
     dumpAgain: dump,
-    expected: JSON.parse(readText(`test/released/${commit}/${kind}.expected.json`)),
+    expected: JSON.parse(readText(`test/released/${kind}.expected.json`)),
     runHost: () => readDatabase(ROOT, pool, kind === 'alarms'),
     rows: () => Promise.all(tables.map(rowsOf)),
     restores: {

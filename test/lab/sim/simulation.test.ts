@@ -251,3 +251,9 @@ describe('the simulator', () => {
 
 /** Four nodes that know each other. */
 const together = (seed: number): Simulation => joined(4, { seed, profile: 'lan' }, 10_000);
+
+it('sim.map() may be called in a condition', () => {
+  const sim = joined(2, { seed: 1 });
+  sim.map('n0', 'm').set('k', 'v');
+  expect(sim.until(() => sim.map('n1', 'm').has('k'), 60_000)).toBeLessThan(15_000);
+});
