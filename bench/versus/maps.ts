@@ -87,7 +87,6 @@ export class MapPair implements VersusSubject {
     return new Exchanges({
       store,
       packetBytes: PACKET_BYTES,
-      doesUnpack: () => true,
       random: Math.random,
       send: (_, body, isReliable, ticket) => {
         const length = isReliable ? -1 : this.#codec.compress(body, this.#packed.subarray(0, body.length));

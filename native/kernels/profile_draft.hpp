@@ -105,7 +105,7 @@ class ProfileDraft {
   }
 
   /// Copies from the known profile the fields that a relaying member has dropped. memberlist drops the layers and the
-  /// start time (`has_ext` is then false), and older releases of hearsay drop the start time.
+  /// start time (`has_ext` is then false), and version 1 of the delta push-pull drops the start time.
   void keep_details(const Profile& known, bool has_ext) {
     const bool is_start_lost = (layers_ & layout::kStartBit) != 0 && start_ms_ == 0;
     if (!has_ext || is_start_lost) set_details(has_ext ? layers_ : known.layers(), known.start_ms());

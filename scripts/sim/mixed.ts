@@ -99,7 +99,7 @@ const isMixed = (kind: string): boolean =>
 for (const kind of kindsOf(trials, sweep).filter(isMixed)) {
   let failed = 0;
   for (const seed of sweep.seeds) {
-    const { problem } = await (kind === 'soak' ? trials.soak(seed, { isMixed: true }) : trials[kind](seed));
+    const { problem } = await trials[kind](seed);
     if (problem === undefined) continue;
     failed++;
     console.log(`${kind}, seed ${seed}: ${problem}`);

@@ -217,7 +217,6 @@ export class ClusterParts {
       queue: (events, taken, later) => this.#published.queue(events, taken, later),
       holdEvents: (member) => this.#published.hold(member),
       delivered: () => this.#slices.caughtUp(),
-      sendReliable: (member, frame) => this.send(member, frame, true, true),
     });
     return this.openPubSub;
   }

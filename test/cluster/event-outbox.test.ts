@@ -26,7 +26,6 @@ function about(type: 'join' | 'update' | 'alive' | 'suspect' | 'dead' | 'leave' 
     stalled: false,
     extended: false,
     replicates: false,
-    unpacks: false,
     vsn: [1, 5, 2, 0, 0, 0],
     statusSinceMs: 0,
     startedMs: 0,

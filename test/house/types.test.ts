@@ -88,7 +88,7 @@ test('actors whose state is not JSON cannot be used, and a generic or recursive 
 });
 
 // Guarantee release-1
-test('test doubles for the actors and singletons of 0.3.0 compile', () => {
+test('test doubles for actors and singletons compile', () => {
   const program = `
     import type { Cluster, ShardGain, SingletonOptions } from 'hearsay';
     import { type ActorContext, type ActorStore, actors, memoryStore } from 'hearsay/actors';

@@ -192,13 +192,11 @@ export class Columns {
     return true;
   }
 
-  #setDetails(row: Row, { address, tags, extended, versions, startedAt }: Member): boolean {
+  #setDetails(row: Row, { address, tags, extended, versions }: Member): boolean {
     const { zones, services, versions: versionTexts } = this.#dictionaries;
     const zone = zones.place(tags['zone'] ?? tags['dc'] ?? '');
     const service = services.place(tags['service'] ?? tags['role'] ?? '');
-    const version = versionTexts.place(
-      extended ? `hearsay${startedAt === undefined ? ', older release' : ''}` : `memberlist ${versions[2]}`,
-    );
+    const version = versionTexts.place(extended ? 'hearsay' : `memberlist ${versions[2]}`);
     if (row.address === address && row.zone === zone && row.service === service && row.version === version)
       return false;
     Object.assign(row, { address, zone, service, version });

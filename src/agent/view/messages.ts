@@ -30,8 +30,8 @@ export interface MemberColumns {
    */
   readonly service: readonly number[];
   /**
-   * Each member's software, as an index into `Dictionaries.versions`: `hearsay`, `hearsay, older release` or
-   * `memberlist 5`. Members do not gossip their exact release number.
+   * Each member's software, as an index into `Dictionaries.versions`: `hearsay` or `memberlist 5`. Members do not
+   * gossip their release number.
    */
   readonly version: readonly number[];
   /** Estimated round trip from the agent in hundredths of a millisecond; -1 when it is not known. */

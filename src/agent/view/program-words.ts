@@ -36,7 +36,7 @@ export interface ProgramsSummary {
   readonly topics: readonly TopicSummary[];
 }
 
-export const NO_REPORT = 'no report: it is busy, or runs an earlier release or other software';
+export const NO_REPORT = 'no report: it is busy, or runs other software';
 
 export function rateText(perSecond: number): string {
   return perSecond.toFixed(perSecond > 0 && perSecond < 10 ? 1 : 0);

@@ -51,7 +51,6 @@ const RULES: Readonly<Record<Exclude<RuntimeEvent['type'], Consumed>, EventRule>
   // Anti-entropy repairs the loss of a map's message, a request times out, and a real conflict is reported again.
   mapMessage: CONTROL,
   mapDiffers: CONTROL,
-  mapsUnsupported: CONTROL,
   request: CONTROL,
   leafRequest: CONTROL,
   conflict: CONTROL,

@@ -35,11 +35,8 @@ export class LeafConfirmations {
     this.#port = port;
   }
 
-  /**
-   * `send` queues the message with its id. It resolves with the members that may lack the message, or with the place
-   * whose polls will tell that. Throws ERR_TOPIC_LIMIT.
-   */
-  confirm(send: (id: number) => Promise<Placed | readonly string[]>): Promise<void> {
+  /** `send` queues the message with its id. Throws ERR_TOPIC_LIMIT. */
+  confirm(send: (id: number) => Promise<Placed>): Promise<void> {
     if (this.#waiters.size >= LEAF_CONFIRMATIONS_MAX) throw tooManyConfirmations();
     const id = ++this.#lastId;
     return this.#wait(id, send(id));
@@ -50,13 +47,12 @@ export class LeafConfirmations {
     if (this.#waiters.size > 0) await new Promise<void>((resolve) => this.#whenIdle.push(resolve));
   }
 
-  async #wait(id: number, sent: Promise<Placed | readonly string[]>): Promise<void> {
+  async #wait(id: number, sent: Promise<Placed>): Promise<void> {
     // A running poll can bring the outcome before the request with the message is answered.
     const waiter: Waiter = {};
     this.#waiters.set(id, waiter);
     try {
       const placed = await sent;
-      if (!('core' in placed)) return assertConfirmed(placed);
       const [, lost] =
         waiter.outcome ??
         (await new Promise<Outcome>((resolve, reject) => {

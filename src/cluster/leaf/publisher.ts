@@ -23,16 +23,8 @@ export interface LeafPublisherPort {
 
 interface Batch {
   readonly messages: [topic: string, data: Uint8Array, id: number | undefined][];
-  readonly sent: Promise<Sent>;
+  readonly sent: Promise<Placed>;
   bytes: number;
-  /** What a core member without `confirm` reports on the batch. */
-  lost?: Promise<readonly string[]>;
-}
-
-/** The core member that has taken a batch, and its answer (see PublishRequest). */
-interface Sent {
-  readonly core: number;
-  readonly answer: unknown;
 }
 
 /** Passes a leaf's messages to a core member, which publishes them. One request at a time keeps their order. */
@@ -43,8 +35,8 @@ export class LeafPublisher {
   readonly #batches: Batch[] = [];
   /** The sessions whose members take no more messages, each with its farewell once that has come. */
   readonly #leaving = new BoundedMap<number, Farewell | undefined>(CORES_MAX);
-  /** For each session, the answer to its first batch since the last flush(). */
-  readonly #unflushed = new BoundedMap<number, unknown>(CORES_MAX);
+  /** For each session, the `since` of its first batch since the last flush(). */
+  readonly #unflushed = new BoundedMap<number, number>(CORES_MAX);
   /** The error of a batch since the last flush(). */
   #failure: unknown;
   /** The latest flush(), until a caller has got its result. */
@@ -65,14 +57,7 @@ export class LeafPublisher {
 
   /** Resolves when the subscribers have the message. Throws ERR_TOPIC_LIMIT. */
   publishConfirmed(topic: string, data: Uint8Array): Promise<void> {
-    return this.#confirmations.confirm((id) => {
-      const batch = this.#queue(topic, data, id);
-      return batch.sent.then<Placed | readonly string[]>(({ core, answer }) => {
-        if (Array.isArray(answer)) return { core, since: answer[0] };
-        batch.lost ??= this.#lostAt('publish', core, answer);
-        return batch.lost;
-      });
-    });
+    return this.#confirmations.confirm((id) => this.#queue(topic, data, id).sent);
   }
 
   #queue(topic: string, data: Uint8Array, id: number | undefined): Batch {
@@ -124,7 +109,7 @@ export class LeafPublisher {
     return within(systemClock(false), DRAIN_MS, Promise.all([this.settled, this.#confirmations.idle()]));
   }
 
-  async #send(messages: Batch['messages']): Promise<Sent> {
+  async #send(messages: Batch['messages']): Promise<Placed> {
     const heads = messages.map(([topic, { length }, id]) =>
       id === undefined ? ([topic, length] as const) : ([topic, length, id] as const),
     );
@@ -133,8 +118,9 @@ export class LeafPublisher {
       const core = await this.#port.home((session) => !this.#leaving.has(session));
       try {
         const { head } = parseMixed(await this.#port.ask(core, { do: 'publish', messages: heads }, bytes));
-        if (!this.#unflushed.has(core)) this.#unflushed.set(core, Array.isArray(head) ? head[0] : head);
-        return { core, answer: head };
+        const since = (Array.isArray(head) ? head[0] : head) as number;
+        if (!this.#unflushed.has(core)) this.#unflushed.set(core, since);
+        return { core, since };
       } catch (error) {
         if (this.#leaving.has(core)) continue;
         if ((error as HearsayError).code !== 'ERR_CLUSTER_STOPPED') throw error;
@@ -149,20 +135,16 @@ export class LeafPublisher {
     this.#unflushed.clear();
     this.#failure = undefined;
     if (failure) throw failure;
-    const lost = new Set(
-      (await Promise.all(unflushed.map(([core, since]) => this.#lostAt('flush', core, since)))).flat(),
-    );
+    const lost = new Set((await Promise.all(unflushed.map(([core, since]) => this.#lostAt(core, since)))).flat());
     if (lost.size > 0) throw messagesLost([...lost]);
     await earlier;
   }
 
-  async #lostAt(call: string, core: number, since: unknown): Promise<readonly string[]> {
-    if (typeof since !== 'number')
-      throw new HearsayError('ERR_TOPIC_UNSUPPORTED', `${call}: the core member is of a release without flush()`);
+  async #lostAt(core: number, since: number): Promise<readonly string[]> {
     try {
       return parseMixed(await this.#port.ask(core, { do: 'flush', since })).head as string[];
     } catch (error) {
-      return this.#lostAfter(call, error, core, since);
+      return this.#lostAfter('flush', error, core, since);
     }
   }
 

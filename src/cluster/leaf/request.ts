@@ -28,7 +28,7 @@ export type TopicRequest =
 
 /**
  * A message with an id is to be confirmed. The answer is a `since` that covers these messages, and `[since]` when
- * outcomes will follow. A release without `confirm` ignores the ids, and one without flush() answers `true`.
+ * outcomes will follow.
  */
 export interface PublishRequest {
   readonly do: 'publish';

@@ -91,7 +91,7 @@ export class LeafSubscriber {
 
   #open(): Feed | undefined {
     const cores = this.#port.cores();
-    // Take the core members in turn, because one may be full, or of an older release.
+    // Take the core members in turn, because one may be full.
     const core = cores[this.#feeds % cores.length];
     if (core === undefined || this.#pause || this.#isStopped) return undefined;
     return { id: ++this.#feeds, core, known: new Map(), isUpdating: false, isPolled: false };

@@ -79,16 +79,11 @@ export class MemberRow implements MemberInfo {
     return ((this.words[this.at + ROW_COPY.ext] as number) & EXT.present) !== 0;
   }
   get replicates(): boolean {
-    return ((this.words[this.at + ROW_COPY.ext] as number) & EXT.state) !== 0;
-  }
-  get unpacks(): boolean {
-    return ((this.words[this.at + ROW_COPY.ext] as number) & EXT.packed) !== 0;
+    const layers = this.words[(this.profileAt + PROFILE.layers) >> 2] as number;
+    return ((this.words[this.at + ROW_COPY.ext] as number) & EXT.state) !== 0 && announcesMaps(layers);
   }
   get isRepaired(): boolean {
     return repairsItself(this.words[(this.profileAt + PROFILE.layers) >> 2] as number);
-  }
-  get announcesMaps(): boolean {
-    return announcesMaps(this.words[(this.profileAt + PROFILE.layers) >> 2] as number);
   }
 
   /** The offset of the profile in `bytes`. */
@@ -124,8 +119,8 @@ export class MemberRow implements MemberInfo {
 
   /** Converts the row to a plain object. */
   toInfo(): MemberInfo {
-    const { name, address, meta, incarnation, status, stalled, extended, replicates, unpacks, vsn } = this;
-    const { crashed, isConfirmed, isRepaired, announcesMaps, statusSinceMs, startedMs } = this;
+    const { name, address, meta, incarnation, status, stalled, extended, replicates, vsn } = this;
+    const { crashed, isConfirmed, isRepaired, statusSinceMs, startedMs } = this;
     return {
       name,
       address,
@@ -137,9 +132,7 @@ export class MemberRow implements MemberInfo {
       stalled,
       extended,
       replicates,
-      unpacks,
       isRepaired,
-      announcesMaps,
       vsn,
       statusSinceMs,
       startedMs,

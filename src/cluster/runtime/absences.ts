@@ -20,7 +20,7 @@ const ANSWER_MS = 3000;
 /** In a larger cluster, a returning member would get too many questions. Each return is a gap there. */
 const ASKING_MEMBERS_MAX = 512;
 const ABSENCES_MAX = 1024;
-/** The answer that rules a gap out. Older releases answer with no bytes. */
+/** The answer that rules a gap out. */
 const NOTHING_MISSED = 1;
 
 export interface AbsencesPort extends LayerCaller {

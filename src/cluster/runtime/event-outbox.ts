@@ -51,7 +51,7 @@ export interface EventStats {
 
 /**
  * A reliable message may exceed the limits by this factor. The engine accepts it a moment before its event is queued,
- * and cannot refuse the messages that older releases send on a link between engines.
+ * and cannot refuse the messages that arrive on a link between engines.
  */
 const ACCEPTED_FACTOR = 2;
 

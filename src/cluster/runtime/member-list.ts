@@ -105,7 +105,6 @@ function parseList(message: Uint8Array): readonly MemberInfo[] {
       // A push/pull member list does not say whether a member is stalled.
       stalled: false,
       replicates: false,
-      unpacks: false,
       statusSinceMs: 0,
       startedMs: 0,
     });

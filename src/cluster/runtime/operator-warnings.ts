@@ -21,8 +21,8 @@ const CONFLICT_QUIET_MS = 30_000;
 const CONFLICTS_MAX = 256;
 /** Pause between two checks for rejected senders, ms. */
 const LOOK_MS = 500;
-/** Without the addon, the count of dropped packets costs a reading of the machine's whole socket table. */
-const OVERFLOW_LOOK_MS = 15_000;
+/** Pause between two checks that read a whole table, ms: of the members, or without the addon, of the machine's sockets. */
+const SLOW_LOOK_MS = 15_000;
 /**
  * The delay before a warning is given again with a changed text, ms. It starts at REPEAT_MS, and doubles up to
  * REPEAT_MAX_MS.
@@ -73,7 +73,7 @@ export class OperatorWarnings {
   /** True while no seed has answered, although one was asked. */
   #isWaiting = false;
   #nextLookMs = 0;
-  #nextOverflowLookMs = 0;
+  #nextSlowLookMs = 0;
   /** The count of dropped messages when the last warning was given. */
   #dropped = 0;
   /** The most recently rejected sender for each REJECT code, as of our last check. */
@@ -188,7 +188,7 @@ export class OperatorWarnings {
   }
 
   /**
-   * Checks whether nodes with other settings were rejected, whether a member is far away, and how many
+   * Checks whether nodes with other settings were rejected, whether a member is far away or too old, and how many
    * packets the system dropped because its receive buffer was full. May be called often.
    */
   checkRejected(engine: GossipEngine, overflowed: () => number): void {
@@ -201,13 +201,21 @@ export class OperatorWarnings {
       if (this.#noteMismatch(code, from)) this.#rejected[code] = from;
     }
     this.#checkDistance(engine);
-    if (nowMs < this.#nextOverflowLookMs) return;
-    this.#nextOverflowLookMs = nowMs + OVERFLOW_LOOK_MS;
+    if (nowMs < this.#nextSlowLookMs) return;
+    this.#nextSlowLookMs = nowMs + SLOW_LOOK_MS;
+    this.#checkReleases(engine);
     const dropped = overflowed();
     if (dropped === 0) return;
     const message =
       'the system dropped packets because its receive buffer was full: allow a larger one with the system setting net.core.rmem_max (4194304 is a good value), then start the node again';
     this.#warn('HEARSAY_BUFFER_FULL', { dropped }, message);
+  }
+
+  #checkReleases(engine: GossipEngine): void {
+    const member = this.#reported.has('HEARSAY_OLD_MEMBER') ? undefined : engine.outdatedMember;
+    if (member === undefined) return;
+    const message = `${JSON.stringify(member)} runs a release of hearsay that is too old for this one. It stays a member, but shares no maps or services with this node, and calls to it may fail. Upgrade it.`;
+    this.#warn('HEARSAY_OLD_MEMBER', { member }, message);
   }
 
   #checkDistance({ distantMember }: GossipEngine): void {

@@ -54,7 +54,7 @@ import { assertKeysAccepted, joinFailed } from './targets.ts';
 /** Pause between two join attempts, which are repeated until `joinTimeoutMs` has passed. */
 const JOIN_RETRY = { firstMs: 100, maxMs: 1000 };
 const SEEN_POLL_MS = 250;
-/** How long start() waits for a younger process of its name to end, ms. One of an earlier release never does. */
+/** How long start() waits for a younger process of its name to end, ms. */
 const NAMESAKE_WAIT_MS = 10_000;
 
 /**

@@ -40,8 +40,6 @@ export type MapEvent =
   | { readonly type: 'mapMessage'; readonly roundTripMs?: number }
   /** A ring neighbour has another checksum for the map with this id (see Layer.checksumDiffers()). */
   | { readonly type: 'mapDiffers'; readonly id: number }
-  /** The member speaks the first version of the map protocol, and so cannot share maps with us. */
-  | { readonly type: 'mapsUnsupported' }
   /** The result of sending the message with this id. */
   | { readonly type: 'mapSent'; readonly id: number; readonly isWritten: boolean };
 

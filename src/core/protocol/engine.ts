@@ -4,6 +4,7 @@ import type { Address } from '../util/address.ts';
 import { assert } from '../util/assert.ts';
 import { bytesOf } from '../util/bytes.ts';
 import type { SlicedTask } from '../util/sliced-task.ts';
+import { announcesMaps } from '../wire/capabilities.ts';
 import { MESSAGE, STATUS } from '../wire/constants.ts';
 import { openLayerFrame } from '../wire/layer-frame.ts';
 import type { StreamReader } from '../wire/stream.ts';
@@ -536,6 +537,16 @@ export class GossipEngine {
   /** Number of known members of any status. */
   get memberCount(): number {
     return this.#parts.members.count;
+  }
+
+  /** @internal A living member whose release of hearsay is too old for this one, as its capability bits show. */
+  get outdatedMember(): string | undefined {
+    const { members } = this.#parts.context;
+    for (const slot of members.slots()) {
+      const isOutdated = members.ext(slot) !== 0 && !announcesMaps(members.layers(slot));
+      if (isOutdated && members.status(slot) <= STATUS.suspect && !members.isSelf(slot)) return members.name(slot);
+    }
+    return undefined;
   }
 
   /** The farthest member, if its round trip is persistently too long for the timeouts of the fast profile. */

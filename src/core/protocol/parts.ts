@@ -153,7 +153,6 @@ export function makeParts(config: EngineConfig, kernels: EngineKernels, emit: (e
       ? new FastPath({
           context,
           outbox,
-          sequences,
           queue,
           onLeader,
           planExchanges: (nowMs, delayMs) => pushPull.planRepairExchanges(nowMs, delayMs),

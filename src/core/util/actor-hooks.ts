@@ -55,8 +55,6 @@ export interface HostPort {
   soon(run: () => void): void;
   /** A number in [0, 1), which is reproducible in a simulation. */
   random(): number;
-  /** The host that should own a key, if its release may not know alarms. */
-  olderTarget(key: string): string | undefined;
   /** Runs `run` inside the member's interceptors. Returns undefined, and runs nothing, when there are none. */
   intercept(key: string, method: string, run: () => Promise<string>): Promise<string> | undefined;
   /**

@@ -41,7 +41,7 @@ export const MESSAGE = {
   layer: 204,
   /** The first message on a link (a long-lived stream). Sent only to members that announced the layer `links`. */
   link: 205,
-  /** A list of dead messages (wire/death-list.ts). It ends the compound that contains it. */
+  /** A list of dead messages (wire/death-list.ts). It ends a compound that contains it. */
   deaths: 206,
   label: 244,
 } as const;
@@ -86,8 +86,7 @@ export const START_KEY = 'Hb';
 export const START_BYTES = 6;
 /**
  * A capability bit in a member's layers field (LAYERS_KEY). The member announces its start time, reads sync messages of
- * version 2, and reads the sender tag (wire/sender-tag.ts) in layer packets. Older members forward this bit, but drop
- * the start time itself.
+ * version 2, and reads the sender tag (wire/sender-tag.ts) in layer packets.
  */
 export const START_BIT = 0x8000;
 /**
@@ -108,8 +107,7 @@ export const REPAIR_BIT = 0x2000;
 export const MESSAGING_BIT = 0x1000;
 /**
  * A capability bit in a member's layers field. The member announces which maps it has open, and answers requests about
- * them (docs/internals/maps.md). Release 0.4.0 sets 0x0800 instead, for an earlier directory, so that bit must not
- * be reused.
+ * them (docs/internals/maps.md). A member that runs hearsay and lacks this bit is outdated. The bit 0x0800 is reserved.
  */
 export const MAPS_BIT = 0x0200;
 /** The id of the layer by which a member announces that it accepts links. */

@@ -171,22 +171,12 @@ export class RecordReader {
   /** Keys that have left the keyring, and may have encrypted records that are still on their way. */
   formerKeys: readonly Uint8Array[] = [];
   #sequence = 0;
-  #skipped = 0;
-  #skippedMax = 0;
   #problem: number = REJECT.none;
 
   constructor(keys: LinkKeys, senderNonce: Uint8Array, receiverNonce: Uint8Array) {
     this.#keys = keys;
     this.#aad = concatBytes([new Uint8Array(HEAD_BYTES), senderNonce, receiverNonce]);
     this.#head = new DataView(this.#aad.buffer);
-  }
-
-  /**
-   * Releases up to 0.6.0 send keepalives during a slow handshake, which continue its sequence at 1. Call this for a
-   * session, to skip at most `count` of them before its first record. They have no content, so they need no key.
-   */
-  skipHandshakeKeepalives(count: number): void {
-    this.#skippedMax = count;
   }
 
   /**
@@ -218,29 +208,19 @@ export class RecordReader {
     if (flags > FLAGS_MAX) return REJECT.unknownType;
     if (head.getUint32(1) > (flags & RECORD_FLAG.encrypted ? BODY_BYTES_MAX : RECORD_DATA_BYTES))
       return REJECT.oversized;
-    if (head.getFloat64(5) === this.#sequence) this.#sequence++;
-    else if (this.#isHandshakeKeepalive(flags)) this.#skipped++;
-    else return REJECT.fieldInvalid;
+    if (head.getFloat64(5) !== this.#sequence++) return REJECT.fieldInvalid;
     this.#bodyBytes = head.getUint32(1);
     return REJECT.none;
   }
 
-  #isHandshakeKeepalive(flags: number): boolean {
-    const head = this.#head;
-    const isEmpty = head.getUint32(1) === (flags & RECORD_FLAG.encrypted ? encryptedBytes(1, 0) : 0);
-    const isNext = this.#sequence === 0 && head.getFloat64(5) === this.#skipped + 1;
-    return isEmpty && isNext && this.#skipped < this.#skippedMax;
-  }
-
   /**
    * Completes the current record. `piece` is the last part of its body, a view of the received chunk. Returns the
-   * record, or a REJECT code, which is REJECT.none for a record that is skipped.
+   * record, or a REJECT code.
    */
   #endRecord(piece: Uint8Array): LinkRecord | number {
     const body = this.#body ?? piece;
     this.#body = undefined;
     this.#bodyBytes = -1;
-    if (this.#sequence === 0) return REJECT.none;
     const current = this.#keys.keyring?.keys ?? [];
     const keys = this.formerKeys.length > 0 ? [...current, ...this.formerKeys] : current;
     const flags = this.#head.getUint8(0);

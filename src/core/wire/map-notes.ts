@@ -3,7 +3,7 @@ import { HASH_START, hashBytes, mixBits } from '../util/hash.ts';
 
 /**
  * The types of notes. A note is a message of the layer `maps` whose first byte is 0, and its second byte is the type.
- * Older versions drop notes of unknown types. The types 0, 5 and 6 are reserved, because they use them internally.
+ * Notes of unknown types are dropped. The types 0, 5 and 6 are reserved.
  */
 export const NOTE = {
   /** Asks for a member's time. Two varints in ms: the asker's monotonic clock | the wall time that its maps use. */
@@ -13,15 +13,15 @@ export const NOTE = {
    * clock | the wall time that its maps use, which may be corrected | how long its maps have used that time base.
    */
   clockAnswer: 2,
-  /** Wraps an ordinary message about one map. Newer kinds of such messages are sent this way. */
+  /** Wraps an ordinary message about one map. isLaterKind() says which kinds are sent this way. */
   map: 3,
   /** Records that are sent once to each member, not gossiped: HOPS u8 | length of map name u8 | name | rumors. */
   records: 4,
-  /** A request to a member that holds a map, or its answer (cluster/api/maps/map-holders.ts). Needs MAPS_BIT. */
+  /** A request to a member that holds a map, or its answer (cluster/api/maps/map-holders.ts). */
   remote: 7,
 } as const;
 
-/** The values of the byte `hops` in a NOTE.records. Releases up to 0.7.0 take `batched` for `last`. */
+/** The values of the byte `hops` in a NOTE.records. */
 export const HOPS = {
   last: 0,
   /** The receiver is a slice leader, and forwards the note. */

@@ -70,7 +70,7 @@ export function hostActors(cluster: ActorsCluster, definition: Definition): Shar
   // a string or ALARM, and the answer may be the symbol REDIRECT.
   const answer = (shard: ActorShard, { key, data }: { readonly key: string; readonly data: unknown }) =>
     shard.answer(key, data === ALARM ? ALARM : decodeRequest(data as string)) as string | Promise<string>;
-  const storage: Storage = store ? withStore(host, store, process) : inMemory(host, () => port);
+  const storage: Storage = store ? withStore(host, store, process) : inMemory(host);
   const shards: Shards = cluster.shards(name, { ...placement, answer, ...storage.callbacks });
   return shards;
 }
@@ -101,7 +101,7 @@ function withStore(host: Host, store: ActorStore, process: string): Storage {
   };
 }
 
-function inMemory(host: Host, port: () => HostPort): Storage {
+function inMemory(host: Host): Storage {
   const { idleMs, onLoss } = host.definition;
   const opened = new Map<number, MemoryStates>();
   const gain = (given: ShardGain): ActorShard =>
@@ -111,23 +111,13 @@ function inMemory(host: Host, port: () => HostPort): Storage {
       given.signal.addEventListener('abort', () => opened.delete(given.id));
       return states;
     });
-  const pack = (states: MemoryStates): Uint8Array => {
-    const [alarm] = idleMs > 0 ? states.nextAlarms(0, Number.MAX_SAFE_INTEGER, 1) : [];
-    const member = alarm && port().olderTarget(alarm.key);
-    if (member) {
-      const risk = `if that is 0.3.0 or earlier, it deletes them after idleMs (${idleMs} ms)`;
-      const message = `alarms move to ${JSON.stringify(member)}, which runs an older release; ${risk}`;
-      port().warn('HEARSAY_OLD_MEMBER', message, { member });
-    }
-    return states.pack();
-  };
   const reportLoss = ({ state }: ShardLoss): Promise<unknown> =>
     Promise.all([...(state ? unpack(state) : [])].map(async ([key, { json }]) => onLoss?.(key, JSON.parse(json))));
   return {
     callbacks: {
       [ACTOR_HOOKS]: host.hooks,
       gain,
-      lose: ({ states }) => pack(states as MemoryStates),
+      lose: ({ states }) => (states as MemoryStates).pack(),
       merge: mergeShards,
       ...(onLoss && { onLoss: reportLoss }),
     },

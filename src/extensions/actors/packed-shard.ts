@@ -12,8 +12,7 @@ export const ACTOR_SHARD_BYTES_MAX = 16 * 1024 * 1024;
 /**
  * The first line of a packed shard. It is followed by one line for each actor: `key as JSON, tab, version, tab, state`.
  *
- * An alarm has a line of the same form, with its key wrapped in an array. A release of hearsay without alarms mistakes
- * that line for an actor that nobody calls, and so preserves it in the next handoff.
+ * An alarm has a line of the same form, with its key wrapped in an array.
  */
 export const HEADER = 'hearsay actors 1\n';
 /** The format version of an alarm's line. It is written where an actor's line has its `version`. */
@@ -66,9 +65,7 @@ export function unpack(packed: Uint8Array): Map<string, StoredActor> {
     else alarms.push([key[0], JSON.parse(json)]);
   }
   for (const [key, alarm] of alarms) {
-    // Skip an alarm whose actor is missing or already has one. Both can happen when the shard has passed through a host
-    // whose hearsay release does not support alarms. When such a release deletes an actor, it leaves the alarm behind.
-    // When it merges two copies, it keeps the alarms of both, with the winner's first.
+    // The stored format allows an alarm without an actor, and several for one actor, of which the first counts.
     const actor = actors.get(key);
     if (actor && !actor.alarm) actors.set(key, { ...actor, alarm });
   }

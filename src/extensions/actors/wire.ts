@@ -91,8 +91,7 @@ export function encodeRefusal(refusal: Refusal): string {
 }
 
 /**
- * Encodes a CallRefused as `{ code, message, fields }`. The code is ERR_ANSWER_FAILED, because callers of earlier
- * releases know that code. Throws if the fields are not JSON.
+ * Encodes a CallRefused as `{ code, message, fields }`. The code is ERR_ANSWER_FAILED. Throws if the fields are not JSON.
  */
 export function encodeCallRefused({ message, fields = {} }: CallRefused): string {
   return `{"code":"ERR_ANSWER_FAILED","message":${toJson(message, 'message')},"fields":${toJson(fields, 'fields')}}`;

@@ -4,12 +4,8 @@ import { textOf } from '../../core/util/bytes.ts';
 import type { Cluster } from '../../index.ts';
 import type { Envelope } from './batch.ts';
 
-/**
- * Matches the ids of servers newer than version 0.1.2. Such a server uses one id in all namespaces, and also responds
- * to requests for namespaces that it does not have. A server of version 0.1.2 has a separate id for each namespace, so
- * it is tracked only by the adapter of that namespace.
- */
-export const SERVER_ID = /^server-[\da-f]{8}$/;
+/** The form of a server's id, which is the same in all its namespaces. */
+const SERVER_ID = /^server-[\da-f]{8}$/;
 /** A server that is silent for this long is assumed to have closed, ms. Servers send a heartbeat every 5 s. */
 export const SILENCE_MS = 10_000;
 /** The longest time that a new server delays its requests while it discovers the other servers, ms. */
@@ -55,7 +51,7 @@ export class Servers {
   /** Our response to a request in a namespace that we do not have; undefined when none is expected. */
   emptyResponse(request: Envelope): Envelope | undefined {
     const { requestId } = (request as { data?: { requestId?: string } }).data ?? {};
-    if (requestId === undefined || !SERVER_ID.test(request.uid)) return undefined;
+    if (requestId === undefined) return undefined;
     const head = { uid: this.ownId, nsp: request.nsp };
     if (request.type === MessageType.FETCH_SOCKETS)
       return { ...head, type: MessageType.FETCH_SOCKETS_RESPONSE, data: { requestId, sockets: [] } };

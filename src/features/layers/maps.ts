@@ -113,7 +113,6 @@ export class Maps implements Layer {
     // member.
     if (member === undefined) this.#reportSent(id, false);
     else {
-      if (!this.#port.has(member)) this.#port.report({ type: 'mapsUnsupported' }, to);
       if (isReliable) this.#unsent++;
       this.#port.send(member, bytes, {
         isReliable,

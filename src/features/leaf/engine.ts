@@ -482,7 +482,7 @@ export class LeafEngine {
     } else if (type === FRAME.message) {
       const from = fields.text();
       this.#unicastIds ??= new RecentIds(UNICAST_IDS_MAX);
-      if (requestId === 0 || this.#unicastIds.add(`${requestId} ${from}`))
+      if (this.#unicastIds.add(`${requestId} ${from}`))
         this.#port.emit({ type: 'message', from, payload: fields.rest(), via: 'stream' });
     } else if (type === FRAME.places) this.#learn(nowMs, link, fields);
   }

@@ -116,12 +116,6 @@ export class MapDriver {
     this.#replicator.repair(this.#now(), peer, mapId);
   }
 
-  /** @internal See Replicator.noteNoLayer(). */
-  noteNoLayer(member: string): void {
-    this.#wake();
-    this.#replicator.noteNoLayer(this.#now(), member);
-  }
-
   /** Reads all members directly from the member table, without waiting for the events about them. */
   readMembers(): void {
     if (!this.#isAnnounced) return;

@@ -24,7 +24,6 @@ import {
   type Holders,
   MAPS_MAX,
   MapDirectory,
-  RESERVED_MAPS,
 } from './replication/peers/map-directory.ts';
 import { PeerGate } from './replication/peers/peer-gate.ts';
 import { isReachable, type Peer } from './replication/peers/peers.ts';
@@ -66,8 +65,6 @@ export interface MapProblems {
   readonly clockRefused?: (map: string, node: string, aheadMs: number) => void;
   /** Called when this machine's clock is `errorMs` ahead of the other members', so the maps use their time instead. */
   readonly clockOutvoted?: (errorMs: number) => void;
-  /** Called when a member uses maps, but runs a version of hearsay that cannot replicate them with us. */
-  readonly cannotShare?: (node: string) => void;
   /**
    * Called when a value is dropped in the background, where there is no write call that could throw an error. `what`
    * names the value and the reason.
@@ -199,7 +196,7 @@ export class Replicator {
 
   /** Opens a map, or returns the open one and ignores `options`. Throws ERR_ARGUMENT_INVALID and ERR_MAP_LIMIT. */
   open(name: string, options: MapOptions = {}, isStandby = false): ReplicatedMap {
-    if (RESERVED_MAPS.includes(name))
+    if (name === DIRECTORY)
       throw new HearsayError('ERR_ARGUMENT_INVALID', `map: the name ${JSON.stringify(name)} is reserved; use another`);
     const known = this.#maps.get(name);
     if (known && !known.map.isClosed) return known.map;
@@ -231,7 +228,7 @@ export class Replicator {
   /** Starts to follow which members have which maps. `first` is the map that is about to be opened, if any. */
   #openDirectory(first?: string): MapDirectory {
     if (this.#directory) return this.#directory;
-    const announced: Announced = (peer) => (peer.announces ? (peer.startedMs ?? 0) : Number.POSITIVE_INFINITY);
+    const announced: Announced = (peer) => peer.startedMs ?? 0;
     // With the same PRNG seed, the directory and the first map send their first records together, in one packet.
     const { map } = this.#open(DIRECTORY, DIRECTORY_OPTIONS, DIRECTORY_LIMITS, first ?? DIRECTORY, announced);
     map.onChange(({ owner = '', key }) => {
@@ -466,15 +463,6 @@ export class Replicator {
   /** Call this when no further message waits for receive(). */
   noteCaughtUp(): void {
     this.#pace.noteCaughtUp();
-  }
-
-  /** @internal Called when a member lacks the layer of maps. */
-  noteNoLayer(nowMs: number, name: string): void {
-    const peer = this.#peers.get(name);
-    // The engine also knows no layers of a member that has just ended or restarted, whatever its release.
-    if (!peer?.isLive || peer.announces) return;
-    for (const { replica } of this.#touchAll()) replica.receive(nowMs, name, BODY.unknown, NO_BODY);
-    this.#options.cannotShare?.(name);
   }
 
   /** @internal Called when our ring successor has another checksum for the map with this id, or none (undefined). */

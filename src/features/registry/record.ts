@@ -38,7 +38,7 @@ export interface ServiceRecord {
   readonly meta: Meta;
   readonly weight: number;
   readonly since: number;
-  /** The start time of the process that wrote this record, ms since 1970. Absent in records of older releases. */
+  /** The start time of the process that wrote this record, ms since 1970. Absent when it is unknown. */
   readonly bootMs?: number | undefined;
 }
 

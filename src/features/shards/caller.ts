@@ -8,8 +8,8 @@ import { RateCounter } from '../../core/util/rate-counter.ts';
 import type { Context } from './context.ts';
 import { shardOfKey } from './hosts.ts';
 import { LastOwners } from './last-owners.ts';
-import { asVersion1, asVersion2, encodeCall, RESULT } from './messages.ts';
-import { decodeThrown, remoteError } from './remote-error.ts';
+import { encodeCall, extendCall, RESULT } from './messages.ts';
+import { decodeThrown } from './remote-error.ts';
 
 /** The error rate covers one to two such periods, ms. */
 const RECENT_MS = 30_000;
@@ -151,8 +151,7 @@ export class Caller {
       return;
     }
     call.host = host;
-    const { priority, settings } = call;
-    const body = view.host(host)?.version ? asVersion2(call.body, priority, settings.headers) : asVersion1(call.body);
+    const body = extendCall(call.body, call.priority, call.settings.headers);
     call.request = port.calls.request(host, SERVICE.shardCalls, body, (outcome) => this.#hear(call, outcome));
   }
 
@@ -185,16 +184,12 @@ export class Caller {
       }
       return;
     }
-    const text = textOf(outcome.subarray(1));
-    if (outcome[0] === RESULT.thrown || outcome[0] === RESULT.failed) {
-      const isDetailed = outcome[0] === RESULT.thrown;
-      const cause = isDetailed
-        ? decodeThrown(outcome.subarray(1), call.host)
-        : remoteError({ message: text }, call.host);
+    if (outcome[0] === RESULT.thrown) {
+      const cause = decodeThrown(outcome.subarray(1), call.host);
       this.#fail(call, 'ERR_ANSWER_FAILED', `the answer of ${host} failed: ${cause.message}`, cause);
     } else if (outcome[0] === RESULT.moved || outcome[0] === RESULT.noQuorum) {
       call.why = `${host} ${outcome[0] === RESULT.moved ? 'does not have it open' : 'lacks its quorum'}`;
-      this.#retry(call, text || undefined);
+      this.#retry(call, textOf(outcome.subarray(1)) || undefined);
     } else unknown('its shard was closed before the answer ended');
   }
 

@@ -291,21 +291,16 @@ export class Claims {
   }
 
   /**
-   * Resolves a conflict: our copy `own` is in doubt (see Claims), and `host` has a copy of the same shard. Normally
-   * this schedules a handoff of `own` to that host, which compares the two copies.
+   * Resolves a conflict: our copy `own` is in doubt (see Claims), and `host` has a copy of the same shard. This
+   * schedules a handoff of `own` to that host, which compares the two copies.
    */
   #meet(own: Copy, host: Host, { phase, epoch }: NonNullable<Finding['copy']>): void {
     const copies = this.#copies;
-    const { hosts, port } = this.#context;
+    const { port } = this.#context;
     if (phase !== 'open' && phase !== 'packed' && phase !== 'doubt') return;
     // If both copies are in doubt, only one of the two hosts offers its copy to the other.
     if (phase === 'doubt' && (compareEpochs(epoch, own.epoch) || (host.name < port.node ? 1 : -1)) < 0) return;
-    if (host.version) {
-      own.rival = host;
-      copies.onChange(own.id);
-      // Here the other host runs protocol version 1, which cannot compare copies. If its copy has the same generation
-      // (`epoch[0]`) as ours, it was derived from ours, so ours can be removed without losing data.
-    } else if (epoch[0] === own.epoch[0]) copies.remove(own);
-    else if (hosts.view.target(own.id)?.name !== port.node) copies.drop(own, 'conflict');
+    own.rival = host;
+    copies.onChange(own.id);
   }
 }

@@ -402,8 +402,7 @@ export class Copies {
     activation.hasAnswered = true;
     const fail = (error: unknown): void => {
       this.#fault(copy, 'answer', error, this.#callbacks[ACTOR_HOOKS]?.describe(call.key, call.data as string));
-      if (call.acceptsThrown) end(encodeResult(RESULT.thrown, encodeThrown(error)));
-      else end(encodeResult(RESULT.failed, textOfThrown(error)));
+      end(encodeResult(RESULT.thrown, encodeThrown(error)));
     };
     let result: Uint8Array | PromiseLike<Uint8Array>;
     try {

@@ -92,9 +92,7 @@ export class HostList {
     if (!known && record.stage === STAGE.caller) return;
     if (known?.life === record.life) {
       const order = record.stage - known.stage || (record.revision ?? 0) - (known.revision ?? 0);
-      // Of two equally new records, prefer the one with more fields: an earlier release drops the fields that it does
-      // not know when it passes a record on.
-      if ((order || Object.keys(record).length - Object.keys(known).length) <= 0) return;
+      if (order <= 0) return;
     } else if (known && !isFirstHand) {
       const bootId = this.#port.member(member)?.bootId;
       if (record.life !== bootId && (known.life === bootId || record.life < known.life)) return;
@@ -152,9 +150,9 @@ export class HostList {
       } else this.#noteDeparture({ name, ...record }, isReplaced);
     }
     const view = new HostsView(living);
-    // Equal digests are not enough: the digest omits these three fields, because earlier releases do not know them.
+    // Equal digests are not enough: the digest omits these two fields.
     const differs = (host: Host, i: number): boolean =>
-      (['version', 'storage', 'excluded'] as const).some((field) => host[field] !== this.#view.all[i]?.[field]);
+      (['storage', 'excluded'] as const).some((field) => host[field] !== this.#view.all[i]?.[field]);
     if (view.digest !== this.#view.digest || view.all.some(differs)) {
       this.#stability.onChange(this.#view, view, port.node, port.clock.now());
       this.#countSilent(this.#view, view);

@@ -10,10 +10,7 @@ export const SINGLETON = 0;
 /** The stages of a process. It only moves forward through them, so a record with a higher stage is newer. */
 export const STAGE = { caller: 0, host: 1, draining: 2 } as const;
 
-/**
- * The version of the protocol of shards. A record of version 1 has no `version` field. Version 3 has the messages of
- * version 2, and says that the host knows alarms. Release 0.4.0 knows them too, but announces version 2.
- */
+/** The version of the protocol of shards, which each host announces. Members of 0.8.0 read it. */
 export const VERSION = 3;
 
 /** What a process says about itself, in the replicated map of hosts and in each control message. */
@@ -40,8 +37,8 @@ export interface HostRecord {
   /** Where the host keeps the state of actors: in memory or in a store (see STORAGE). Absent for plain shards. */
   readonly storage?: number;
   /**
-   * Set to 1, permanently, when the host finds that its storage differs from that of the other hosts. Hosts of earlier
-   * releases ignore this field and `storage`, so the host also sets its stage to draining, to get no shards from them.
+   * Set to 1, permanently, when the host finds that its storage differs from that of the other hosts. The host also
+   * sets its stage to draining.
    */
   readonly excluded?: number;
 }
@@ -112,17 +109,13 @@ export class HostsView {
     this.count = this.all[0]?.count;
     this.storage = agreedStorage(this.all.filter(({ count, excluded }) => count === this.count && !excluded));
     this.hosts = this.all.filter((host) => this.matches(host));
-    // Use `warmUpMs` and `failedAt` only if no host runs protocol version 1. Such a host ignores them, and all hosts
-    // must agree on who should own each shard.
-    const isCurrent = this.all.every(({ version }) => version);
-    const staying = this.hosts.filter(({ stage }) => stage === STAGE.host);
-    if (isCurrent) staying.sort((a, b) => queuedAt(a) - queuedAt(b));
-    const warm = isCurrent ? staying.filter(({ warmUpMs }) => !warmUpMs) : [];
+    const staying = this.hosts.filter(({ stage }) => stage === STAGE.host).sort((a, b) => queuedAt(a) - queuedAt(b));
+    const warm = staying.filter(({ warmUpMs }) => !warmUpMs);
     this.#takers = warm.length > 0 ? warm : staying;
     this.warming = warm.length > 0 ? staying.filter(({ warmUpMs }) => warmUpMs) : [];
     this.#byName = new Map(this.all.map((host) => [host.name, host]));
     const textOf = ({ name, life: bootId, stage, warmUpMs = 0, failedAt = 0 }: Host): string =>
-      `${name}\n${bootId}\n${stage}\n${isCurrent && warmUpMs + failedAt > 0 ? `${warmUpMs} ${failedAt}` : ''}`;
+      `${name}\n${bootId}\n${stage}\n${warmUpMs + failedAt > 0 ? `${warmUpMs} ${failedAt}` : ''}`;
     this.digest = mixBits(this.all.reduce((hash, host) => hash32(hash, textOf(host)), HASH_START));
   }
 

@@ -29,14 +29,6 @@ export function compareEpochs(a: Epoch, b: Epoch): number {
   return a[0] - b[0] || a[1] - b[1];
 }
 
-/**
- * The lineage to assume for a copy from a host of protocol version 1. Such a host sends no lineage, so we assume that
- * its copy has answered calls.
- */
-export function assumedLineage(epoch: Epoch): Lineage {
-  return { origin: epoch[0], answered: [epoch] };
-}
-
 /** Returns the lineage with these epochs added to `answered`. */
 export function extend({ origin, answered }: Lineage, epochs: readonly Epoch[]): Lineage {
   const all = [...answered, ...epochs].sort((a, b) => compareEpochs(b, a));

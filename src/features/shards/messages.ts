@@ -11,19 +11,14 @@ import type { CallHeaders, ShardPhase } from './types.ts';
  *   call      length u16 | key in UTF-16 | data        reply: result u8 | data
  *   control   length u32 | JSON | state                reply: JSON
  *
- * Version 2 adds three things to a call:
+ * A call has three additions:
  *
  * - A nested call (see Nesting) has `0xffff | priority f64` before the length of its key.
  * - A call with headers has `0xfffe | length u16 | JSON` there, after the priority if it has one.
- * - The top bit of the key's length says that the caller accepts RESULT.thrown, an exception as JSON.
+ * - The top bit of the key's length is set, and ignored. Without it, a host of 0.8.0 would not send RESULT.thrown.
  *
  * The JSON of a control message and of its reply contains the sender's host record. A member that is not a host replies
  * with its record alone.
- *
- * A host announces with `version: 2` in its record that it supports these additions and the optional JSON fields. A
- * host of version 1 sends no lineage, so its copies count as having answered calls. When two copies meet on such a
- * host, it keeps the one with the higher epoch. While any host has version 1, all hosts ignore `warmUpMs` and
- * `failedAt` when they choose targets.
  */
 
 /** Maximum number of bytes of a call's data and of its answer. */
@@ -39,9 +34,9 @@ const JSON_BYTES_MAX = 4 * 1024 * 1024;
 
 /**
  * The result codes of a call's reply. The data after the code is the name of a host to try for `moved` and `noQuorum`,
- * the error's message for `failed`, and the error's fields as JSON for `thrown`.
+ * and the error's fields as JSON for `thrown`. The code 3 is reserved.
  */
-export const RESULT = { answer: 0, moved: 1, noQuorum: 2, failed: 3, cutOff: 4, thrown: 5 } as const;
+export const RESULT = { answer: 0, moved: 1, noQuorum: 2, cutOff: 4, thrown: 5 } as const;
 
 export const PHASES: readonly ShardPhase[] = ['opening', 'open', 'closing', 'packed', 'offered', 'doubt'];
 
@@ -70,9 +65,9 @@ export interface Offer {
   readonly life: number;
   readonly id: number;
   readonly epoch: Epoch;
-  readonly lineage?: Lineage;
+  readonly lineage: Lineage;
   /** The highest generation that the sender has seen. */
-  readonly generation?: number;
+  readonly generation: number;
   readonly hasState: boolean;
   /**
    * True when the offered copy of the shard may be outdated, because another host may have taken the shard over. The
@@ -114,7 +109,7 @@ export interface SurveyReply {
   readonly isReady: boolean;
   /** True when the replying host's list of hosts has been unchanged for long enough that shards may be claimed. */
   readonly isStable: boolean;
-  /** Set when `isStable` is false only because the host has just started. Earlier releases survey it again. */
+  /** Set when `isStable` is false only because the host has just started. */
   readonly isNewcomer?: boolean;
   readonly generation: number;
   /** All hosts that the replying host knows. Empty when the request's `digest` shows that both lists are equal. */
@@ -202,7 +197,7 @@ export function encodeCall(name: Uint8Array, key: string, data: Uint8Array): Uin
   out.set(name);
   let at = name.length;
   for (let i = -1; i < key.length; i++) {
-    const unit = i < 0 ? key.length : key.charCodeAt(i);
+    const unit = i < 0 ? key.length | ACCEPTS_THROWN : key.charCodeAt(i);
     out[at++] = unit >> 8;
     out[at++] = unit;
   }
@@ -210,18 +205,14 @@ export function encodeCall(name: Uint8Array, key: string, data: Uint8Array): Uin
   return out;
 }
 
-/**
- * Converts an encoded call to the format of version 2. A call with neither a priority nor headers, which is the usual
- * case, is changed in place; asVersion1() undoes that.
- */
-export function asVersion2(
+/** Adds a priority and headers to an encoded call. Returns the call itself if it has neither, which is the usual case. */
+export function extendCall(
   call: Uint8Array,
   priority: number | undefined,
   headers: Uint8Array | undefined,
 ): Uint8Array {
-  const nameEnd = 1 + (call[0] as number);
-  call[nameEnd] = (call[nameEnd] as number) | (ACCEPTS_THROWN >> 8);
   if (priority === undefined && !headers) return call;
+  const nameEnd = 1 + (call[0] as number);
   const nestedBytes = priority === undefined ? 0 : NESTED_BYTES;
   const out = allocate(call.length + nestedBytes + (headers ? 4 + headers.length : 0));
   out.set(call.subarray(0, nameEnd));
@@ -238,18 +229,11 @@ export function asVersion2(
   return out;
 }
 
-export function asVersion1(call: Uint8Array): Uint8Array {
-  const nameEnd = 1 + (call[0] as number);
-  call[nameEnd] = (call[nameEnd] as number) & ~(ACCEPTS_THROWN >> 8);
-  return call;
-}
-
 export interface ParsedCall {
   readonly key: string;
   readonly data: Uint8Array | string | object;
   readonly headers: CallHeaders;
   readonly priority: number | undefined;
-  readonly acceptsThrown: boolean;
 }
 
 export function parseCall(request: Uint8Array, asText = false): ParsedCall | undefined {
@@ -269,9 +253,8 @@ export function parseCall(request: Uint8Array, asText = false): ParsedCall | und
   if ((isNested && !isCounter(priority)) || !headers) return undefined;
   let key = '';
   for (let at = keyAt; at < dataAt; at += 2) key += String.fromCharCode(unitAt(at));
-  const acceptsThrown = unitAt(keyAt - 2) >= ACCEPTS_THROWN;
   const data = asText ? textOf(request.subarray(dataAt)) : request.slice(dataAt);
-  return { key, data, headers, priority, acceptsThrown };
+  return { key, data, headers, priority };
 }
 
 /** The most recently parsed headers. Consecutive calls often have the same ones. */
@@ -341,8 +324,7 @@ function isControl(fields: Fields): fields is Fields & Control {
   const { isBrief = false, isPing = false } = fields;
   if (what === 'survey') return isCounter(digest) && isCounter(generation) && isListOf(ids, isId);
   if (what !== 'offer') return what === 'status' && isCounter(digest) && isFlag(isBrief) && isFlag(isPing);
-  if ((lineage !== undefined && !isLineage(lineage)) || (generation !== undefined && !isCounter(generation)))
-    return false;
+  if (!isLineage(lineage) || !isCounter(generation)) return false;
   return isCounter(serial) && isCounter(life) && isId(id) && isEpoch(epoch) && isFlag(hasState) && isFlag(isDoubt);
 }
 

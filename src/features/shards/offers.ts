@@ -1,7 +1,7 @@
 import type { Context } from './context.ts';
 import { type Copies, Copy } from './copies.ts';
 import { type HostRecord, SINGLETON } from './hosts.ts';
-import { assumedLineage, choose, extend, isUncalledOriginal, overlap, type Rival } from './lineage.ts';
+import { choose, extend, isUncalledOriginal, overlap, type Rival } from './lineage.ts';
 import type { Offer, OfferOutcome } from './messages.ts';
 import type { Presence } from './presence.ts';
 import { isSameStorage } from './storage.ts';
@@ -58,7 +58,7 @@ export class Offers {
     const context = this.#context;
     const copies = this.#copies;
     const presence = this.#presence;
-    const { id, epoch, isDoubt, lineage = assumedLineage(epoch), generation = presence.generation } = offer;
+    const { id, epoch, isDoubt, lineage, generation } = offer;
     // An offer is late if its generation is older than the latest that we know of. Since then, the sender may have
     // given up on the offer, and resumed serving its copy of the shard through a newer claim (see Claims).
     const isLate = generation < presence.generation;

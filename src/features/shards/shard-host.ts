@@ -11,7 +11,6 @@ import { Lease } from './lease.ts';
 import {
   type Control,
   encodeResult,
-  type Offer,
   type ParsedCall,
   PROBLEM_CHARACTERS,
   RESULT,
@@ -198,7 +197,6 @@ export class ShardHost {
   async control(from: string, sender: HostRecord, control: Control, state: Uint8Array): Promise<object> {
     if (control.what === 'survey') return this.claims.report(control);
     if (control.what === 'status') return this.#status(control);
-    this.#inferStorage(sender, control);
     return { verdict: await this.#offers.take(from, sender, control, state), generation: this.#presence.generation };
   }
 
@@ -238,30 +236,14 @@ export class ShardHost {
       wallMs: () => clock.wallMs(),
       soon: (run) => clock.soon(run),
       random: () => context.prng.unit(),
-      olderTarget: (key) => {
-        const target = context.hosts.view.target(shardOfKey(key, context.record.count));
-        return (target?.version ?? 1) < VERSION ? target?.name : undefined;
-      },
       intercept: (key, method, run) => {
         if (port.interceptors.isEmpty) return undefined;
         const call = { side: 'owner', name: context.name, key, from: port.node, headers: { method } } as const;
         return port.interceptors.around(call, run);
       },
-      call: (key, data, done) =>
-        this.call(port.node, { key, data, headers: {}, priority: undefined, acceptsThrown: false }, () => done()),
+      call: (key, data, done) => this.call(port.node, { key, data, headers: {}, priority: undefined }, () => done()),
       warn: (code, message, fields) => context.warn(code, code, message, fields),
     };
-  }
-
-  /**
-   * Excludes this host if a shard offer shows that an older host uses different storage. Hosts that run an earlier
-   * release do not announce their storage, so it is inferred: an offer carries the shard's state only if its sender has
-   * no store.
-   */
-  #inferStorage(sender: HostRecord, { hasState, isDoubt }: Offer): void {
-    const { record } = this.#context;
-    if (!sender.storage && !isDoubt && sender.since < record.since)
-      this.#excludeUnless(hasState ? STORAGE.memory : STORAGE.store);
   }
 
   /**

@@ -64,6 +64,6 @@ function isWarmingUp(host: Host, view: HostsView): boolean {
 }
 
 function hasSameRole(host: Host, known: Host | undefined): boolean {
-  const fields = ['life', 'stage', 'warmUpMs', 'failedAt', 'version', 'storage', 'excluded'] as const;
+  const fields = ['life', 'stage', 'warmUpMs', 'failedAt', 'storage', 'excluded'] as const;
   return fields.every((field) => host[field] === known?.[field]);
 }

@@ -8,8 +8,7 @@ import { STORAGE } from './storage.ts';
  * Tracks whether a host is on standby, which means that it leaves the shards to other hosts if there are any. A host is
  * on standby until its `minUptimeMs` has elapsed, and while its store is failing.
  *
- * In both cases it announces a `warmUpMs` above 0 (1 for a failing store). Hosts of earlier releases know that field
- * too, so all hosts agree on where each shard belongs.
+ * In both cases it announces a `warmUpMs` above 0 (1 for a failing store).
  */
 export class Standby implements StorePort {
   storeError: string | undefined;

@@ -30,7 +30,5 @@ export interface TopicsPort {
   gap(reason: 'loss' | 'overflow', scope: GapScope): void;
   /** Resolves with the answers that have come in time, by member. Never rejects. */
   notify(members: readonly string[], notice: Uint8Array): Promise<ReadonlyMap<string, Uint8Array>>;
-  /** Sends a topic and its data as a reliable message. Resolves with false when the member has no topics. */
-  sendReliable(member: string, frame: Uint8Array): Promise<boolean>;
   warn(code: WarningCode, member: string, message: string): void;
 }

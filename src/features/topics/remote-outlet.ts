@@ -3,7 +3,6 @@ import { TAKES_NO_LINKS } from '../../core/calls/link-port.ts';
 import { backoffMs } from '../../core/util/backoff.ts';
 import { concatBytes } from '../../core/util/bytes.ts';
 import { afterSilence } from '../../core/util/deadline.ts';
-import { errorMessage } from '../../core/util/error-message.ts';
 import { ANY, type EventOf, type StageOf, StateMachine } from '../../core/util/state-machine.ts';
 import type { GapNotices } from './notices.ts';
 import { OUTAGE_MS } from './outages.ts';
@@ -12,7 +11,7 @@ import { NONE, OutletBatches } from './outlet-batches.ts';
 import { lossesSince } from './recent-topics.ts';
 import { TOPICS_MAX, type TopicIndex } from './topic-index.ts';
 import { TopicLink, type TopicLinkOwner } from './topic-link.ts';
-import { encodeLosses, type Loss, messagesOf, parseChanges, SIGNAL, startOfTopic, topicOf, wholeAge } from './wire.ts';
+import { encodeLosses, type Loss, messagesOf, parseChanges, SIGNAL, topicOf, wholeAge } from './wire.ts';
 
 /** A link that has not opened after this many ms is dialled again, which is faster than waiting for TCP's backoff. */
 const DIAL_MS = 3000;
@@ -24,7 +23,6 @@ const REDIAL = { firstMs: 50, maxMs: 5000 };
  * - `routed`: its link is open, and it gets what it subscribes to.
  * - `ending`: like `unknown`, while the old link is being closed without a loss.
  * - `none`: it has no subscriptions, and no link.
- * - `legacy`: it is of an older release, and gets everything as reliable messages.
  */
 export const OUTLET = new StateMachine('remote outlet', [
   ['unknown', 'dial', 'unknown'],
@@ -38,12 +36,10 @@ export const OUTLET = new StateMachine('remote outlet', [
   ['unknown', 'end', 'ending'],
   ['routed', 'end', 'ending'],
   ['ending', 'ended', 'unknown'],
-  // The member is gone or takes no topics, or we stop. A stage needs a row of its own, or it would count as final.
-  ['legacy', 'close', 'none'],
+  // The member is gone or takes no topics, or we stop.
   [ANY, 'close', 'none'],
-  // These two come from a link, but a warning may precede them, and the program's logger may then close the outlet.
+  // This comes from a link, but a warning may precede them, and the program's logger may then close the outlet.
   [ANY, 'break', 'unknown'],
-  [ANY, 'refusal', 'legacy'],
 ]);
 
 type OutletEvent = EventOf<typeof OUTLET>;
@@ -185,10 +181,8 @@ export class RemoteOutlet extends Outlet implements TopicLinkOwner {
     this.#host.commit();
     if (kind === FRAME.message) return this.#onSignal(service, id, body);
     if (kind === FRAME.goodbye) this.link?.break('it is leaving');
-    else if (kind === FRAME.refusal) {
-      this.#batches.clearGap();
-      this.#closeLink('refusal');
-    } else return false;
+    else if (kind === FRAME.refusal) this.link?.break('it takes no published messages');
+    else return false;
     return true;
   }
 
@@ -215,7 +209,6 @@ export class RemoteOutlet extends Outlet implements TopicLinkOwner {
 
   protected isReady(): boolean {
     const { link } = this;
-    if (this.mode === 'legacy') return !this.#batches.written && !this.#isAway;
     if (this.mode !== 'routed' || link?.unsentBytes !== 0) return false;
     if (this.#batches.needsReceipt(this.#host.wantedSerial)) {
       this.#batches.noteReceiptAsked();
@@ -227,13 +220,12 @@ export class RemoteOutlet extends Outlet implements TopicLinkOwner {
 
   protected write({ chunk, serial }: Queued): void {
     this.#batches.noteWritten(serial);
-    if (this.link) this.link.send(SIGNAL.messages, 0, chunk);
-    else void this.#sendReliably(chunk, serial);
+    this.link?.send(SIGNAL.messages, 0, chunk);
   }
 
   protected onOverflow(serial: number): void {
     this.#hasOverflowed = true;
-    if (this.mode !== 'legacy') this.lose(serial);
+    this.lose(serial);
   }
 
   get #losses(): Loss[] {
@@ -283,34 +275,11 @@ export class RemoteOutlet extends Outlet implements TopicLinkOwner {
     if (!this.isEmpty) this.lose(this.drop());
     const { gap } = this.#batches;
     if (!gap || gap.isNoticed) return;
-    this.#warnOfLoss(why);
+    const message = `published messages do not reach ${JSON.stringify(this.member)}: ${why}`;
+    this.#host.port.warn('HEARSAY_MESSAGES_UNSENT', this.member, message);
     void this.#host.notices.send(this.member, this.#losses).then((isNoticed) => {
       gap.isNoticed ||= isNoticed;
     });
-  }
-
-  #warnOfLoss(why: string): void {
-    this.#host.port.warn(
-      'HEARSAY_MESSAGES_UNSENT',
-      this.member,
-      `published messages do not reach ${JSON.stringify(this.member)}: ${why}`,
-    );
-  }
-
-  async #sendReliably(chunk: Uint8Array, serial: number): Promise<void> {
-    const { port } = this.#host;
-    const sent = Array.from(messagesOf(chunk), (message) =>
-      port.sendReliable(this.member, message.subarray(startOfTopic(message, 0))),
-    );
-    const results = await Promise.allSettled(sent);
-    this.#batches.clearWritten();
-    for (const result of results) {
-      if (result.status === 'rejected') {
-        this.#host.onLoss(this, serial, serial);
-        this.#warnOfLoss(errorMessage(result.reason));
-      } else if (!result.value) this.close(true);
-    }
-    this.onProgress();
   }
 
   /** Returns false for a signal that the member may not send in this mode. */

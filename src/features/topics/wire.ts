@@ -1,6 +1,5 @@
 // The bytes of a topic link (docs/internals/topics.md). A publisher opens a request link, and sends one empty request of
-// SERVICE.topics, which a member of an older release refuses. All further frames have the kind `message`,
-// and a SIGNAL in place of the service.
+// SERVICE.topics. All further frames have the kind `message`, and a SIGNAL in place of the service.
 import { bytesOf, concatBytes, textOf } from '../../core/util/bytes.ts';
 import type { InterestChange } from './topic-index.ts';
 

@@ -65,7 +65,7 @@ export interface NodeOptions {
   readonly zone?: string | undefined;
   /** Names or addresses of the nodes through which this node joins at each start, as a Cluster does. Default none. */
   readonly seeds?: readonly string[] | undefined;
-  /** Names of hearsay's own layers that this node does not have, like a node of an older version. */
+  /** Names of hearsay's own layers that this node does not have. Without `maps`, the others take it for an outdated member. */
   readonly lacks?: readonly string[] | undefined;
   /** Speed of its clock; 1.01 runs 1 % fast. Default 1. */
   readonly clockRate?: number | undefined;

@@ -239,7 +239,7 @@ export class Simulation {
         `node ${JSON.stringify(name)} was started again; take its new Cluster from cluster()`,
       );
     });
-    for (const { cluster } of this.nodes.values()) cluster?.[MEET]?.(name);
+    for (const { cluster } of this.nodes.values()) cluster?.[MEET](name);
     return node.cluster;
   }
 

@@ -15,10 +15,10 @@ import {
   RecordWriter,
 } from '../../../src/core/wire/link.ts';
 import {
-  asVersion2,
   encodeCall,
   encodeControl,
   encodeName,
+  extendCall,
   parseCall,
   parseControl,
 } from '../../../src/features/shards/messages.ts';
@@ -160,8 +160,8 @@ test('no mutation of an unencrypted link makes a parser throw, or return more th
   const offer = { what: 'offer', serial: 1, life: 1, id: 3, epoch: [1, 2], hasState: true, isDoubt: false } as const;
   const bodies = [
     encodeCall(name, 'key', randomBytes(prng, 20)),
-    asVersion2(encodeCall(name, 'key', randomBytes(prng, 20)), 7, undefined),
-    asVersion2(encodeCall(name, 'key', randomBytes(prng, 20)), 7, Buffer.from('{"a":"b"}')),
+    extendCall(encodeCall(name, 'key', randomBytes(prng, 20)), 7, undefined),
+    extendCall(encodeCall(name, 'key', randomBytes(prng, 20)), 7, Buffer.from('{"a":"b"}')),
     encodeControl(
       name,
       record,

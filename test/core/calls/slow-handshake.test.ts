@@ -38,7 +38,7 @@ describe.each([
     expect([heard.ids, heard.gaps, warnings.flat()]).toEqual([[0], [], []]);
   });
 
-  /** Dials a member that writes keepalives in its handshake, as releases up to 0.6.0 do. Returns the link's events. */
+  /** Dials a member that writes these records after its key. Returns the link's events. */
   function dial(script) {
     const keys = { keyring: keyringOf(), verifyIncoming: true, verifyOutgoing: true, nonces: systemNonces() };
     const events = [];
@@ -65,14 +65,14 @@ describe.each([
     return events;
   }
 
-  it.each(['ss', 'kss', 'kkkkss'])('a link opens with an older release that sends %s', (script) => {
-    expect(dial(script)).toEqual(['opened', 'data', 'data']);
+  it('a session follows the key', () => {
+    expect(dial('ss')).toEqual(['opened', 'data', 'data']);
   });
 
   it.each([
     ['data', 'ds', []],
-    ['keepalives without end', `${'k'.repeat(11)}s`, []],
-    ['a keepalive after the session has begun', 'kskk', ['data']],
+    ['a keepalive', 'ks', []],
+    ['a keepalive after the session has begun', 'skk', ['data']],
   ])("the handshake's writer may not send %s", (_, script, before) => {
     expect(dial(script)).toEqual(['opened', ...before, 'closed']);
   });

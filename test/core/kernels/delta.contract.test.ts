@@ -39,7 +39,7 @@ function sealed(block: Uint8Array): Uint8Array {
 }
 
 describe.each(ENGINES)('delta, $name', (engine) => {
-  test('a block for an older release has no starts', () => {
+  test('a block of version 1 has no starts', () => {
     const { rig } = filled(engine, 100);
     const slots = rig.used();
     expect(slots.some((slot) => rig.rowAt(slot).startedMs !== 0)).toBe(true);

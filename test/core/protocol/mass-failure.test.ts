@@ -3,8 +3,7 @@ import { expect, it } from 'vitest';
 import { votesNeeded } from '../../../src/core/protocol/detector/votes.ts';
 import { sameEndpoint } from '../../../src/core/util/address.ts';
 import { encodeCompound } from '../../../src/core/wire/compound.ts';
-import { EVIDENCE, MESSAGE } from '../../../src/core/wire/constants.ts';
-import { CRC_HEADER_BYTES } from '../../../src/core/wire/packet.ts';
+import { EVIDENCE } from '../../../src/core/wire/constants.ts';
 import { suspectFalsely } from '../../../src/lab/loadtest/false-suspicion.ts';
 import { runSplitTrial } from '../../../src/lab/sim/trial/split-trial.ts';
 import { LONG, LONG_SWEEP } from '../../helpers/long.ts';
@@ -87,7 +86,7 @@ it('a leader releases its deaths once its timers are on time again, although mor
 });
 
 /** Lets a late leader release 120 deaths. Returns the packets that one follower got, and the deaths that it then knows. */
-function release({ knowsLists = true, incarnation = 1 }) {
+function release({ incarnation = 1 }) {
   const sim = acquainted(300, { history: 0, tuning: { compression: false } }, 1500);
   const leader = sim.up.find((node) => node.engine.isLeader);
   const [accuser, ...others] = sim.up.filter((node) => !node.engine.isLeader);
@@ -109,11 +108,7 @@ function release({ knowsLists = true, incarnation = 1 }) {
       follower ??= others.find(({ address }) => sameEndpoint(address, to));
       if (!follower || !sameEndpoint(follower.address, to)) continue;
       packets++;
-      const compound = bytes.subarray(CRC_HEADER_BYTES);
-      if (!knowsLists && compound[1] === 2 && compound[6] === MESSAGE.deaths) compound[6] = 0xef;
-      follower.engine.handlePacket(nowMs, leader.address, compound);
-      for (const answer of sentBy(follower))
-        if (sameEndpoint(answer.to, leader.address)) leader.engine.handlePacket(nowMs, follower.address, answer.bytes);
+      follower.engine.handlePacket(nowMs, leader.address, bytes);
     }
   }
   return { packets, deaths: follower.engine.stats.memberEvents.dead };
@@ -122,7 +117,6 @@ function release({ knowsLists = true, incarnation = 1 }) {
 it.each([
   ['as lists', {}, 1],
   ['singly if a list cannot hold them', { incarnation: 70_000 }, 4],
-  ['again to a member that skips lists', { knowsLists: false }, 5],
 ])('a late leader sends its deaths %s', LONG, (_, options, packets) => {
   expect(release(options)).toEqual({ packets, deaths: 120 });
 });

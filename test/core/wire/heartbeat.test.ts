@@ -3,25 +3,21 @@ import { bytesOf } from '../../../src/core/util/bytes.ts';
 import { decodeMessage } from '../../../src/core/wire/decode.ts';
 import { encodeHeartbeatPing, pingSource } from '../../../src/core/wire/messages.ts';
 
-/** The size of the heartbeat below in 0.7.0, which cannot vouch. */
-const RELEASED_BYTES = 72;
+const BYTES_MAX = 72;
 
-it.for([false, true])(
-  'a heartbeat is a ping with the number 0, no larger than in 0.7.0 (vouches: %s)',
-  (isWatching) => {
-    const out = new Uint8Array(256);
-    const source = { sourceAddr: Uint8Array.of(10, 0, 0, 2), sourcePort: 7946, sourceNode: bytesOf('b') };
-    const end = encodeHeartbeatPing(out, bytesOf('a'), 29, pingSource(source), {
-      digests: new Uint8Array(5),
-      isWatching,
-    });
-    expect(decodeMessage(out, 0, end)).toMatchObject({
-      type: 'ping',
-      seqNo: 0,
-      node: bytesOf('a'),
-      ext: 29,
-      ...source,
-    });
-    expect(end).toBeLessThanOrEqual(RELEASED_BYTES);
-  },
-);
+it.for([false, true])('a heartbeat is a ping with the number 0, of at most 72 bytes (vouches: %s)', (isWatching) => {
+  const out = new Uint8Array(256);
+  const source = { sourceAddr: Uint8Array.of(10, 0, 0, 2), sourcePort: 7946, sourceNode: bytesOf('b') };
+  const end = encodeHeartbeatPing(out, bytesOf('a'), 29, pingSource(source), {
+    digests: new Uint8Array(5),
+    isWatching,
+  });
+  expect(decodeMessage(out, 0, end)).toMatchObject({
+    type: 'ping',
+    seqNo: 0,
+    node: bytesOf('a'),
+    ext: 29,
+    ...source,
+  });
+  expect(end).toBeLessThanOrEqual(BYTES_MAX);
+});

@@ -154,7 +154,7 @@ const bytesIn = (name: string): Uint8Array => fromHex(recorded[name] ?? '');
 
 describe('the settled wire format', () => {
   it('the bytes of every hearsay message are as recorded when the wire was settled', () => {
-    // A routine exchange opens with flag 8 too. Earlier releases read that flag only in a message that gets no reply.
+    // A routine exchange opens with flag 8 too.
     const openings = ['map: 0', 'maps: repeated packet'].map((name) => [
       name,
       recorded[name].replace('4574729101', '4574729109'),

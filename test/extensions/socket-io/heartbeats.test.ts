@@ -5,7 +5,7 @@ import { Simulation } from 'hearsay/sim';
 import { createAdapter } from 'hearsay/socket.io';
 import { MessageType } from 'socket.io-adapter';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { encodeBatch, entryOf, parseBatch } from '../../../src/extensions/socket-io/batch.ts';
+import { parseBatch } from '../../../src/extensions/socket-io/batch.ts';
 
 const ALL = { rooms: new Set(), except: new Set() };
 
@@ -115,16 +115,4 @@ test('a long request times out when the response of a live server is lost', asyn
   const fetched = b[1].fetchSockets({ ...ALL, flags: { timeout: 30_000 } }).catch(String);
   await sim.runAsync(31_000);
   expect(await fetched).toContain('timeout reached');
-});
-
-test('a server of 0.1.2, which counts per namespace, gets heartbeats in its namespace', async () => {
-  const { sim, a, sent } = await start(['/', '/old']);
-  const heartbeat = entryOf({ type: MessageType.HEARTBEAT, uid: '0123456789abcdef', nsp: '/old' });
-  for (let i = 1; i <= 4; i++) {
-    void sim.cluster('n2').broadcast(encodeBatch('old', i, [heartbeat]), { topic: 'socket.io', order: 'sender' });
-    await sim.runAsync(5000);
-    expect([sent.splice(0).includes('/old'), await a[1].serverCount()]).toEqual([true, 3]);
-  }
-  await sim.runAsync(7000);
-  expect(await a[1].serverCount()).toBe(2);
 });

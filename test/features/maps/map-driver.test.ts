@@ -31,7 +31,7 @@ async function nodeWithMap(count, options) {
   });
   const change = (name, { zone, ...fields } = {}) => {
     const meta = zone ? encodeTags(zoneTags(zone, 1)) : new Uint8Array(0);
-    table.set(name, { name, status: STATUS.alive, replicates: true, unpacks: true, meta, startedMs: 0, ...fields });
+    table.set(name, { name, status: STATUS.alive, replicates: true, meta, startedMs: 0, ...fields });
     driver.onMemberChange(table.get(name));
     return clock.pass(1);
   };

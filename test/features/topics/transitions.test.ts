@@ -15,7 +15,7 @@ import { watchRows } from '../../helpers/untaken-rows.ts';
 /** An outlet that owes its member a gap, and whose link has just opened. */
 function openOutlet() {
   const links = { dial: () => 1, drive() {}, close() {} };
-  const port = { name: 'a', clock: new TestClock(), links, isAway: () => false };
+  const port = { name: 'a', clock: new TestClock(), links, isAway: () => false, random: () => 0 };
   const outlet = new RemoteOutlet(new Publisher(port, new GapNotices(port)), 'b');
   outlet.lose();
   outlet.proceed();
@@ -23,14 +23,8 @@ function openOutlet() {
   return { outlet, hear: (kind, service = 0) => outlet.onFrame({ kind, service, id: 0, body: NO_BYTES }) };
 }
 
-/** What the trials lack: an older release, and events between a link's opening and the member's answer. */
+/** What the trials lack: events between a link's opening and the member's answer. */
 function playRareLinks() {
-  const old = openOutlet();
-  old.hear(FRAME.refusal);
-  expect([old.outlet.mode, old.outlet.link]).toEqual(['legacy', undefined]);
-  old.outlet.close(false);
-  expect(old.outlet.takesEverything).toBe(false);
-
   const overtaken = openOutlet();
   overtaken.outlet.onSubscribed();
   overtaken.hear(FRAME.message, SIGNAL.none);
@@ -65,4 +59,10 @@ it('an outlet without subscriptions does not dial', () => {
   const { outlet, hear } = openOutlet();
   hear(FRAME.message, SIGNAL.none);
   expect(() => outlet.dial()).toThrow('a remote outlet in stage none takes dial');
+});
+
+it('an outlet whose link is refused still owes its member the gap', () => {
+  const { outlet, hear } = openOutlet();
+  hear(FRAME.refusal);
+  expect([outlet.mode, outlet.link, outlet.isSettled]).toEqual(['unknown', undefined, false]);
 });

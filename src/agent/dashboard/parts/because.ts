@@ -19,15 +19,6 @@ export function reporter(suspicion: Suspicion): string | undefined {
   return probers(suspicion).length === 0 ? suspicion.steps.at(-1)?.by || undefined : undefined;
 }
 
-/**
- * True when an observed crash ended the suspicion. An agent of version 0.2.0 does not report `hasCrashed`. The crash is
- * then inferred from a duration of 0 ms, because nothing else ends a suspicion at once.
- */
-export function isCrash(suspicion: Suspicion): boolean {
-  const { outcome, hasCrashed, steps } = suspicion;
-  return hasCrashed ?? (outcome === 'failed' && probers(suspicion).length > 0 && steps.at(-1)?.afterMs === 0);
-}
-
 /** The answer to "why was it declared dead?", in one sentence or two. */
 export function because(suspicion: Suspicion, now: number): string {
   const { name, outcome, steps } = suspicion;
@@ -43,7 +34,7 @@ export function because(suspicion: Suspicion, now: number): string {
     return `${start}. ${name} is declared dead in ${span(timeLeft(suspicion, now))} unless it answers.`;
   if (outcome === 'answered') return `${start}, but ${name} answered ${after} later. It was never declared dead.`;
   if (outcome === 'left') return `${start}. ${after} later it was known that ${name} had left on purpose.`;
-  if (isCrash(suspicion))
+  if (suspicion.hasCrashed)
     return `The process of ${name} has crashed: ${end?.by || first} saw its connection close, and new ones were refused.`;
   return `${start}, so ${name} was suspected. It then had another ${after} to refute the suspicion, and did not.`;
 }

@@ -80,8 +80,8 @@ function Row({ picture, id, index, isFew, isMixed }: RowProps) {
   const name = members.names[id] ?? '';
   const trip = state === 'f' || state === 'l' ? undefined : members.trips[id];
   const since = members.since[id] ?? 0;
-  // Only members of this release announce their start time. For others, which may be older than the agent, the time
-  // shown is only a lower bound.
+  // Only hearsay members announce their start time. For others, which may be older than the agent, the time shown
+  // is only a lower bound.
   const isAtLeast = state === 'a' && members.versions[id] !== 'hearsay' && since < agent.startedAt + JOIN_MS;
   const length = timelineSpan(agent.startedAt, now.value);
   return (

@@ -1,6 +1,6 @@
 import type { Suspicion, SuspicionStep } from '../../view/messages.ts';
 import { RETRY_MS, useAnswer } from '../parts/answer.tsx';
-import { because, isCrash, reporter } from '../parts/because.ts';
+import { because, reporter } from '../parts/because.ts';
 import { ticks } from '../parts/scale.ts';
 import { now } from '../state/live.ts';
 import type { Picture } from '../state/picture.ts';
@@ -95,7 +95,7 @@ function TimelineText({ picture, timeline, all, width }: TimelineProps) {
           </b>
         )}
       </p>
-      {isCrash(timeline) ? <Crash timeline={timeline} /> : <Silence timeline={timeline} width={width} />}
+      {timeline.hasCrashed ? <Crash timeline={timeline} /> : <Silence timeline={timeline} width={width} />}
     </>
   );
 }

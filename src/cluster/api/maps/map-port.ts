@@ -65,7 +65,6 @@ export class MapPort {
   receive(event: MapEvent, from: string, payload: Uint8Array): void {
     if (event.type === 'mapMessage') this.driver.receive(from, payload, event.roundTripMs);
     else if (event.type === 'mapDiffers') this.driver.repair(from || undefined, event.id);
-    else if (event.type === 'mapsUnsupported') this.driver.noteNoLayer(from);
     else {
       const done = this.#awaited.get(event.id);
       this.#awaited.delete(event.id);

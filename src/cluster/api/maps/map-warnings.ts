@@ -50,11 +50,5 @@ export function mapWarnings(node: string, clock: Clock, warn: Warn): MapProblems
         { map },
         `${JSON.stringify(node)} has closed map ${JSON.stringify(map)}, and none of the members that keep it has confirmed its last writes; open the map again and repeat them`,
       ),
-    cannotShare: (member) =>
-      warnAtTimes(
-        'HEARSAY_OLD_MEMBER',
-        { member },
-        `${JSON.stringify(member)} runs a version of hearsay that cannot share maps with this one, so neither sees the other's writes; upgrade it`,
-      ),
   };
 }

@@ -16,7 +16,7 @@ interface Write {
 interface WritesPort<T> {
   /** The reachable holders of the map, the preferred one first. */
   holders(): readonly string[];
-  /** True when the holder is known to refuse late writes and to take a batch in one message, unlike release 0.5.0. */
+  /** True when the holder has told us its time, so that it can refuse late writes and take a batch in one message. */
   takesBatches(holder: string): boolean;
   /** Sends writes that the holder must not make after `limitMs` from now. */
   send(holder: string, writes: readonly T[], limitMs: number): void;

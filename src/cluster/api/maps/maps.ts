@@ -7,7 +7,6 @@ import type { MapOptions } from '../../../features/maps/map-options.ts';
 import type { MapUsage } from '../../../features/maps/replicated-map.ts';
 import type { Warn } from '../../events/logger.ts';
 import type { ClusterSettings } from '../../options.ts';
-import { BorrowedMaps } from './borrowed-maps.ts';
 import { ClusterMap } from './map.ts';
 import { MAP_REQUEST_MS, MapHolders } from './map-holders.ts';
 import { answerFrom, type HeldMap, isWrite, type MapRequest } from './map-requests.ts';
@@ -26,7 +25,6 @@ export class ClusterMaps {
   readonly #warn: Warn;
   readonly #maps = new Map<string, HeldMap>();
   readonly #holders: MapHolders;
-  readonly #borrowed: BorrowedMaps;
   /** All requests for a map share one synced(), so that those which time out leave no waiter in the replica. */
   readonly #firstSyncs = new WeakMap<ClusterMap, Promise<number>>();
   #isLeaving = false;
@@ -48,11 +46,6 @@ export class ClusterMaps {
       open: (name, options) => this.#open(name, options, true),
       ask: (request) => this.#holders.ask(request, new Uint8Array(0)),
     });
-    this.#borrowed = new BorrowedMaps(
-      clock,
-      (name, options) => new ClusterMap(driver.open(name, options), clock, warn, () => {}),
-      (map) => this.#synced(map),
-    );
     for (const zone of lostZones) driver.onZoneChange(zone, true);
   }
 
@@ -71,7 +64,6 @@ export class ClusterMaps {
   }
 
   #open(name: string, options: MapOptions | undefined, isStandby: boolean): HeldMap {
-    this.#borrowed.end(name);
     const replica = this.#driver.open(name, options, isStandby);
     const map = new ClusterMap(replica, this.#clock, this.#warn, () => this.#maps.delete(name));
     const held = { map, options: { ...options } };
@@ -99,8 +91,7 @@ export class ClusterMaps {
   async #request(request: MapRequest, value: Uint8Array): Promise<Uint8Array> {
     const answer =
       (this.standbys.get(request.map) ? undefined : await this.#serve(request, value)) ??
-      (this.#borrowed.has(request.map) ? undefined : await this.#holders.ask(request, value)) ??
-      (await this.#serveOlder(request, value)) ??
+      (await this.#holders.ask(request, value)) ??
       // Our program may have opened the map in the meantime.
       (await this.#serve(request, value));
     if (answer) return answer;
@@ -125,13 +116,6 @@ export class ClusterMaps {
     // A write after the handover would be lost, so a leaving node passes it on to the next holder.
     if (this.#maps.get(request.map) !== held || (this.#isLeaving && isWrite(request))) return undefined;
     return this.#clock.wallMs() < untilMs ? answerFrom(held, request, value) : undefined;
-  }
-
-  async #serveOlder(request: MapRequest, value: Uint8Array): Promise<Uint8Array | undefined> {
-    const { older } = this.#driver.holdersOf(request.map);
-    if (this.#maps.has(request.map) || (older.length === 0 && !this.#borrowed.has(request.map))) return undefined;
-    const held = await this.#borrowed.borrow(request.map, older);
-    return held && answerFrom(held, request, value);
   }
 
   /** Waits until a map is up to date or closed. An incomplete map counts too, because its rest will never arrive. */
@@ -189,7 +173,6 @@ export class ClusterMaps {
   stop(): void {
     this.standbys.stop();
     this.#holders.stop();
-    this.#borrowed.stop();
     this.#driver.stop();
     for (const { map } of this.#maps.values()) map.end();
   }

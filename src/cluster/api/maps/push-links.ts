@@ -38,8 +38,7 @@ interface Receiver {
 
 /**
  * Carries a steady flow of short pushes (see PushLog) on request links, which bypass the engine's thread at both ends.
- * Records are idempotent, so whatever a link fails to confirm is sent again through the engine. That covers the members
- * of 0.5.0 and earlier, which refuse the service.
+ * Records are idempotent, so whatever a link fails to confirm is sent again through the engine.
  */
 export class PushLinks {
   readonly #port: PushLinksPort;

@@ -68,11 +68,10 @@ export class Standby {
   }
 
   get program(): Program | undefined {
-    const { announced, programs, older } = this.#port.driver.holdersOf(this.#name);
+    const { announced, programs } = this.#port.driver.holdersOf(this.#name);
     if (programs[0] || !this.isLoaded) return programs[0];
     // A program that has just opened the map can be a peer of our replica before its announcement has arrived.
-    const isNew = (peer: string): boolean => !announced.includes(peer) && !older.some(({ name }) => name === peer);
-    const name = this.#replica.peers.find(isNew);
+    const name = this.#replica.peers.find((peer) => !announced.includes(peer));
     return name === undefined ? undefined : { name, openedMs: UNANNOUNCED };
   }
 

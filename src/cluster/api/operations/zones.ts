@@ -121,7 +121,7 @@ function older(a: Member, b: Member): Member {
   return difference < 0 || (difference === 0 && b.name < a.name) ? b : a;
 }
 
-/** Returns when a member started, ms. Older releases announce their start only together with a zone, and in seconds. */
+/** Returns when a member started, ms. Without `startedAt`, the tags of its zone have the start in seconds. */
 function startedMs(member: Member): number {
   return member.startedAt ?? 1000 * (placeOf(member)?.startedS ?? Number.MAX_SAFE_INTEGER);
 }

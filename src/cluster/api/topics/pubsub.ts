@@ -65,7 +65,6 @@ export interface PubSubParts {
   readonly holdEvents: TopicsPort['holdEvents'];
   /** Resolves when the listeners have got all messages that wait now. */
   delivered(): Promise<unknown>;
-  sendReliable(member: string, frame: Uint8Array): Promise<unknown>;
 }
 
 /** Implements subscribe(), subscribed(), publish() and flush() of a Cluster. */
@@ -395,16 +394,6 @@ export class PubSub implements TopicsPort {
       ({ answers }) => new Map(answers.map((answer) => [answer.name, answer.data])),
       () => new Map(),
     );
-  }
-
-  async sendReliable(member: string, frame: Uint8Array): Promise<boolean> {
-    try {
-      await this.#parts.sendReliable(member, frame);
-      return true;
-    } catch (error) {
-      if ((error as HearsayError).code === 'ERR_TOPIC_UNSUPPORTED') return false;
-      throw error;
-    }
   }
 
   warn(code: WarningCode, member: string, message: string): void {

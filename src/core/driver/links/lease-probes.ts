@@ -17,7 +17,7 @@ import type { LinkWorld } from './peer-links.ts';
 const RETRY_MS = 200;
 /** Tolerance for timers that fire early, ms: a renewal counts as due this long before its time. */
 const EARLY_MS = 2;
-/** A member that has not confirmed a ping is probed on its link for this long. It may lack the addon, or be older. */
+/** A member that has not confirmed a ping is probed on its link for this long. It may lack the addon. */
 const PING_AGAIN = { firstMs: 4000, maxMs: 600_000 };
 
 interface Contact {

@@ -136,7 +136,6 @@ export class PeerLink {
     });
     this.#writer = new RecordWriter(keysOf(sendKey), this.#nonce, theirNonce);
     this.#reader = new RecordReader(keysOf(receiveKey), theirNonce, this.#nonce);
-    this.#reader.skipHandshakeKeepalives(this.#silentTicksMax);
     this.#open();
     this.#take(unread);
   }

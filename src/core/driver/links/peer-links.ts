@@ -3,7 +3,6 @@ import type { GossipEngine } from '../../protocol/engine.ts';
 import type { StreamConnection } from '../../transport/stream-connection.ts';
 import type { Address } from '../../util/address.ts';
 import { atOnce } from '../../util/sliced-task.ts';
-import { acceptsAllLinks } from '../../wire/capabilities.ts';
 import { LINKS_LAYER, REJECT, STATUS } from '../../wire/constants.ts';
 import { NONCE_BYTES, systemNonces } from '../../wire/crypto.ts';
 import { encodeHello, LINK, type LinkHello, type LinkKeys, type LinkKind } from '../../wire/link.ts';
@@ -115,8 +114,7 @@ export class PeerLinks {
       return;
     }
     const { address } = found;
-    const wanted = isForRequests ? LINK.requests : this.#kind;
-    const kind = acceptsAllLinks(layers) ? wanted : LINK.program;
+    const kind = isForRequests ? LINK.requests : this.#kind;
     this.#world.connect(address, this.#engine.config.tcpTimeoutMs, (outcome) => {
       if (outcome instanceof Error) fail(whyFailed(outcome));
       else if (this.#connecting.delete(id)) this.#greet({ kind: 'opened', id, member, address }, kind, outcome);

@@ -107,8 +107,8 @@ export class ProfileDraft {
 
   /**
    * Fills in details that the draft lacks from the member's known profile, `profileId`. Details get lost when another
-   * member forwards the update: memberlist drops the layers (`hasExt` is then false), and older releases of hearsay
-   * drop the start time.
+   * member forwards the update: memberlist drops the layers (`hasExt` is then false), and version 1 of the delta
+   * push-pull drops the start time.
    */
   keepDetails(profileId: number, hasExt: boolean): void {
     const isStartLost = (this.#layers & START_BIT) !== 0 && this.startMs === 0;

@@ -24,17 +24,13 @@ export interface MemberInfo {
   readonly stalled: boolean;
   /** The member announced hearsay's extensions. */
   readonly extended: boolean;
-  /** The member has opened a replicated map. */
+  /** The member has opened a replicated map, and can share it with this node. */
   readonly replicates: boolean;
-  /** True when the member can read compressed messages of replicated maps (EXT.packed). */
-  readonly unpacks: boolean;
   /**
    * @internal True when the member needs to be sent each change only once, because its ring neighbours repair what it
    * misses.
    */
   readonly isRepaired?: boolean;
-  /** @internal True when the member announces which maps it has open. */
-  readonly announcesMaps?: boolean;
   /** Protocol min, max, current; delegate min, max, current. */
   readonly vsn: readonly number[];
   /** When the status last changed, ms on the engine's clock. */

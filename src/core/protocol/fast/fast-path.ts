@@ -1,6 +1,5 @@
 import { STATUS } from '../../wire/constants.ts';
 import { BURST_JOINS_MIN, COUNTED_MS, RecentCount } from '../base/recent-count.ts';
-import type { Sequences } from '../base/sequences.ts';
 import { ROUTE, URGENCY, type UrgentPath } from '../gossip/urgent-path.ts';
 import type { Outbox } from '../packets/outbox.ts';
 import type { UpdateQueue } from '../packets/update-queue.ts';
@@ -19,7 +18,6 @@ const MASS_QUEUE_MAX = 16;
 export interface FastPathParts {
   readonly context: Context;
   readonly outbox: Outbox;
-  readonly sequences: Sequences;
   readonly queue: UpdateQueue;
   /** Called when the leader of our slice (see SliceLeaders) has changed, or has new metadata. */
   readonly onLeader: (slot: number) => void;
@@ -52,7 +50,7 @@ export class FastPath implements UrgentPath {
     this.#parts = parts;
     this.leaders = new SliceLeaders(context, parts.onLeader);
     this.lists = new JoinLists(context, this.leaders, parts.listSender);
-    this.#twoHop = new TwoHop(context, parts.outbox, parts.sequences, this.leaders);
+    this.#twoHop = new TwoHop(context, parts.outbox, this.leaders);
   }
 
   get isRepaired(): boolean {

@@ -3,7 +3,7 @@ import { LONG_AGO_MS, OVERLOAD } from '../base/timers.ts';
 import type { Outbox } from '../packets/outbox.ts';
 import type { UpdateBatch } from '../packets/update-batch.ts';
 import type { Context } from '../table/context.ts';
-import type { DeathLists } from './death-lists.ts';
+import { encodeWithLists } from './death-lists.ts';
 import { PacedRelease, RELEASE_BYTES_MAX } from './paced-release.ts';
 
 /** The minimum number of deaths that counts as a mass failure, however small the cluster is. */
@@ -24,7 +24,6 @@ const HELD_MS_MAX = 10_000;
 export class SlicePacing {
   readonly #context: Context;
   readonly #outbox: Outbox;
-  readonly #lists: DeathLists;
   readonly #release: PacedRelease;
   readonly #deaths = new RecentCount();
   #deathMs = LONG_AGO_MS;
@@ -33,10 +32,9 @@ export class SlicePacing {
   #hasOthers = false;
   #heldMs: number | undefined;
 
-  constructor(context: Context, outbox: Outbox, lists: DeathLists) {
+  constructor(context: Context, outbox: Outbox) {
     this.#context = context;
     this.#outbox = outbox;
-    this.#lists = lists;
     this.#release = new PacedRelease(context, outbox);
   }
 
@@ -60,7 +58,7 @@ export class SlicePacing {
     this.#heldMs = undefined;
     this.#hasOthers = false;
     if (!wasHeld && !(this.#context.timers.isOverloaded && batch.bytes > this.#outbox.updateCapacity)) return 0;
-    this.#release.add(this.#lists.encode(nowMs, batch), receivers());
+    this.#release.add(encodeWithLists(batch, this.#outbox), receivers());
     return this.#step();
   }
 

@@ -1,11 +1,9 @@
 import { EXT, STATUS } from '../../wire/constants.ts';
-import type { Sequences } from '../base/sequences.ts';
 import { TIMER } from '../base/timers.ts';
 import type { Outbox } from '../packets/outbox.ts';
 import { UpdateBatch } from '../packets/update-batch.ts';
 import type { Context } from '../table/context.ts';
 import { CatchUp } from './catch-up.ts';
-import { DeathLists } from './death-lists.ts';
 import type { SliceLeaders } from './slice-leaders.ts';
 import { SlicePacing } from './slice-pacing.ts';
 
@@ -42,7 +40,6 @@ type Audience = 'leaders' | 'slice' | 'replicas' | 'relays';
 export class TwoHop {
   readonly #context: Context;
   readonly #outbox: Outbox;
-  readonly #sequences: Sequences;
   readonly #leaders: SliceLeaders;
   readonly #batches: Partial<Record<Audience, UpdateBatch>> = {};
   #pacing: SlicePacing | undefined;
@@ -55,10 +52,9 @@ export class TwoHop {
   #sliceCatchUp: CatchUp | undefined;
   #nextCatchUp: CatchUp | undefined;
 
-  constructor(context: Context, outbox: Outbox, sequences: Sequences, leaders: SliceLeaders) {
+  constructor(context: Context, outbox: Outbox, leaders: SliceLeaders) {
     this.#context = context;
     this.#outbox = outbox;
-    this.#sequences = sequences;
     this.#leaders = leaders;
   }
 
@@ -66,7 +62,7 @@ export class TwoHop {
   add(nowMs: number, audience: Audience, message: Uint8Array, isDeath = false): boolean {
     this.#plan(nowMs);
     if (audience === 'slice') {
-      this.#pacing ??= this.#newPacing();
+      this.#pacing ??= new SlicePacing(this.#context, this.#outbox);
       this.#pacing.onQueued(nowMs, isDeath);
     }
     this.#batches[audience] ??= new UpdateBatch();
@@ -118,11 +114,6 @@ export class TwoHop {
   resendDeaths(nowMs: number): void {
     this.#sliceCatchUp = new CatchUp(this.#context, nowMs, this.#withNext(this.#leaders.followers()));
     this.#catchUpSlice(nowMs);
-  }
-
-  #newPacing(): SlicePacing {
-    const lists = new DeathLists(this.#context, this.#outbox, this.#sequences, (nowMs) => this.resendDeaths(nowMs));
-    return new SlicePacing(this.#context, this.#outbox, lists);
   }
 
   #plan(nowMs: number): void {

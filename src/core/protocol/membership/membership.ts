@@ -182,8 +182,7 @@ export class Membership {
   }
 
   /**
-   * Stops gossiping suspicions and unconfirmed deaths, because members that run older releases would believe them
-   * without checking.
+   * Stops gossiping suspicions and unconfirmed deaths, because memberlist members would believe them without checking.
    */
   dropAccusations(): void {
     const { members } = this.#context;
@@ -314,7 +313,7 @@ export class Membership {
    *
    * If we know no flags of the member yet, these are ignored, and we wait for its alive message (protocol §20). That
    * message also carries the member's layer bits, which pings and acks lack. With flags but no layers, the member would
-   * be mistaken for one that runs an old release.
+   * be mistaken for one that runs an outdated release.
    */
   noteExt(nowMs: number, slot: number, ext: number): void {
     const { config, kernels, members, self } = this.#context;

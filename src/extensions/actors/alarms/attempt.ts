@@ -82,7 +82,7 @@ export class AlarmAttempt {
   write(session: Session, stored: StoredActor | undefined, effect: Effect): Effect {
     const { host, key } = this.#invocation;
     try {
-      // Without an actor, the write deletes the alarm that a script or a host of an earlier release has left behind.
+      // Without an actor, the write deletes the alarm that is left in the store, for example by a script.
       if (effect.state !== stored || !stored) session.write(key, effect.state, NEVER);
       return effect;
     } catch (error) {

@@ -55,7 +55,7 @@ const WAIT_MS_MAX = 500;
 const HEADER_BYTES = 1 + ID_BYTES + 1;
 const LEVEL_MASK = 15;
 const ATTEMPT_SHIFT = 4;
-/** In place of the attempt, in the ack to a request: all our streams with the message have arrived. 0.5.0 ignores it. */
+/** In place of the attempt, in the ack to a request: all our streams with the message have arrived. */
 export const FORWARDED = 15;
 /** The size of a message's fields after the header: flags, wait, time and count. */
 const FIELDS_BYTES = 6;
@@ -70,7 +70,7 @@ const FLAG_PART = 4;
 const FLAG_ORDERED = 8;
 /** The data is a batch of messages. */
 const FLAG_BATCH = 16;
-/** The three highest bits of the flags hold the field `skipped`. Releases before 0.5.0 ignore them. */
+/** The three highest bits of the flags hold the field `skipped`. */
 const SKIPPED_SHIFT = 5;
 export const SKIPPED_MAX = 7;
 const PLACE_BYTES = 6;

@@ -8,10 +8,7 @@ import type { Combination } from './combine.ts';
  * the last two.
  */
 export const ASKED = { program: 0, members: 1, message: 2 } as const;
-/**
- * After the id in a request of the kind `message`, this asks whether the part with that id has arrived. Releases before
- * 0.5.0 wait for a message with the longer id, and so count as silent.
- */
+/** After the id in a request of the kind `message`, this asks whether the part with that id has arrived. */
 export const ASKED_PART = '?';
 
 /** A request that is broadcast over the tree. Encoded as: kind (COMBINE) u8 | limit u16 | requestKind u8 | text. */

@@ -119,7 +119,7 @@ export const FRAME = {
   answer: 5,
   /**
    * A core member delivers a direct message to a leaf. Fields: name of the sender | data. The frame's request number
-   * holds the id of the message, or 0.
+   * holds the id of the message.
    */
   message: 6,
   /** A core member delivers a broadcast to a leaf. Fields: id (two u32) | name of the sender | data. */
@@ -178,20 +178,13 @@ export const SUBJECT = {
    * Asks a member to deliver a message to its program, or to a leaf that is attached to it. The answer is a byte of
    * DELIVERY.
    *
-   * The fields are `empty name | sender | receiver | id u32 | data`. The empty name distinguishes them from the older
-   * form without an id, which is `receiver | sender | data`.
+   * The fields are `empty name | sender | receiver | id u32 | data`.
    */
   deliver: 1,
 } as const;
 
 /** The outcome of sending a message to one receiver. When several routes fail, the highest value is reported. */
 export const DELIVERY = {
-  /**
-   * The member runs an older release without message ids, so we repeat the request in the form without an id. Such a
-   * member misreads the empty name that starts a SUBJECT.deliver request as the receiver's name, and answers 0 for "no
-   * such receiver".
-   */
-  withoutIds: 0,
   arrived: 1,
   absent: 2,
   /** The message was not sent, because too many frames are already waiting for the leaf. */

@@ -14,7 +14,7 @@ export interface Unicast {
   readonly from: string;
   /**
    * The message's id, by which the receiver drops duplicates. It stays the same when the message is retried on another
-   * route. 0 means that the sender does not support ids.
+   * route.
    */
   readonly id: number;
   readonly data: Uint8Array;
@@ -66,8 +66,7 @@ export class UnicastRouter {
 
   /** Another member asks us to deliver a message (SUBJECT.deliver). */
   onForwarded(nowMs: number, fields: ByteReader, done: Done): void {
-    const [first, from] = [fields.text(), fields.text()];
-    const [to, id] = first === '' ? [fields.text(), fields.u32()] : [first, 0];
+    const [, from, to, id] = [fields.text(), fields.text(), fields.text(), fields.u32()];
     if (fields.ok) this.#deliver(nowMs, { to, from, id, data: fields.rest() }, done);
     else this.#port.refuse();
   }
@@ -87,10 +86,7 @@ export class UnicastRouter {
       else this.#tryEach(others, unicast, Math.max(soFar, delivery), done);
     };
     const [to, from] = [textField(unicast.to), textField(unicast.from)];
-    this.#host.forward(member, [textField(''), from, to, words(unicast.id), unicast.data], (reply) => {
-      if (reply?.[0] === DELIVERY.withoutIds) this.#host.forward(member, [to, from, unicast.data], next);
-      else next(reply);
-    });
+    this.#host.forward(member, [textField(''), from, to, words(unicast.id), unicast.data], next);
   }
 
   /** Gives a message to our program, or to a leaf that is attached here. */
@@ -98,7 +94,7 @@ export class UnicastRouter {
     const leaf = this.#leaves.find(to);
     if (to === this.#port.self.name) {
       this.#received ??= new RecentIds(UNICAST_IDS_MAX);
-      if (id === 0 || this.#received.add(`${id} ${from}`))
+      if (this.#received.add(`${id} ${from}`))
         this.#port.deliver(this.#port.find(from) ?? { name: from, address: NOWHERE }, data.slice(), true);
       done(DELIVERY.arrived);
     } else if (leaf) {

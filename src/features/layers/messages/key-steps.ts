@@ -110,7 +110,7 @@ export class KeySteps {
   }
 }
 
-/** Reads the answer to the step `list`. Older versions name no failed members. */
+/** Reads the answer to the step `list`. */
 export function parseKeyList(answer: Uint8Array): { readonly fingerprints: string[]; readonly failed: string[] } {
   const list = { fingerprints: [] as string[], failed: [] as string[] };
   let at = 0;

@@ -4,8 +4,7 @@ import { KIND, REPORT_MS } from '../broadcast/message.ts';
 import { ByteWriter } from '../byte-writer.ts';
 
 /**
- * A check lists messages that its receiver may lack. It begins like the tree's ack of a message that does not exist,
- * which releases before 0.8.0 ignore:
+ * A check lists messages that its receiver may lack. It begins like the tree's ack of a message that does not exist:
  *
  *   1 u8 | serial u8 | 8 zero bytes | for each message: boot id u32 | counter u32 | age in ms u16
  */

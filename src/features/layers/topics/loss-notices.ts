@@ -10,7 +10,7 @@ const ACK = 6;
 /** The first notice waits this long, ms, because most members that do not answer are about to be declared dead. */
 const FIRST_MS = 2000;
 const RETRY = { firstMs: FIRST_MS, maxMs: 15_000 };
-/** Members of older releases never acknowledge. */
+/** The most notices for one loss. */
 const ATTEMPTS_MAX = 10;
 const MEMBERS_MAX = 1024;
 

@@ -7,9 +7,8 @@ import { bytesOf } from '../../../core/util/bytes.ts';
 import type { MessageHash, StateEntry } from './port.ts';
 
 /**
- * The input for hashing a WriterVersion (port.ts): the hash of the writer's name, `max` and 0, two words each. Releases up
- * to 0.4.0 hash `gc` in the last two. It is left out, because no exchange makes it equal: it is lower for good at a member
- * that started after a tombstone was collected.
+ * The input for hashing a WriterVersion (port.ts): the hash of the writer's name, `max` and 0, two words each. `gc` is
+ * left out, because no exchange makes it equal: it is lower for good at a member that started after a tombstone was collected.
  */
 const VERSION = new Int32Array(6);
 const VERSION_BYTES = new Uint8Array(VERSION.buffer);

@@ -10,9 +10,9 @@
  *   purgedWanted  checksum of the asker's deletion history u32
  *   purged        id of the hash key u32 | for how long the sender knows of all deletions, ms |
  *                 count, (place, time of the last deletion) ...; none when the checksums are equal
- *   endsWanted    owners whose end the sender has not seen (owner-expiry.ts); only to a member with MAPS_BIT
+ *   endsWanted    owners whose end the sender has not seen (owner-expiry.ts)
  *   ends          when these owners have ended
- *   forwarded     as rumors, for the receiver to send to all (spreader.ts); only to a member with MAPS_BIT
+ *   forwarded     as rumors, for the receiver to send to all (spreader.ts)
  *
  *   entries       count, (writer, sequence and time as differences, counter, kind u8: 0 value, 1 tombstone,
  *                 length and key, length and value) ...
@@ -46,10 +46,7 @@ export const BODY = {
  */
 export const RECORDS = 0xff;
 
-/**
- * True for a message kind that the earliest releases do not know. Such a message is wrapped in a NOTE.map, because
- * those releases would count it as unreadable.
- */
+/** True for a kind of message that travels wrapped in a NOTE.map. */
 export function isLaterKind(kind: number): boolean {
   return kind > BODY.unknown;
 }

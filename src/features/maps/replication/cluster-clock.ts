@@ -26,8 +26,6 @@ const SAME_AGE_MS = 250;
  */
 const PAUSE_MS = 1000;
 const REPEAT_MS = 10_000;
-/** The maximum number of members that one call of haveAllAnswered() asks. */
-const ROLL_CALL_MAX = 64;
 
 export interface ClusterClockPort {
   readonly node: string;
@@ -78,8 +76,6 @@ export class ClusterClock {
   readonly #port: ClusterClockPort;
   readonly #prng: Prng;
   readonly #peers = new Set<string>();
-  /** Live members that have answered a request, which shows that their release supports the clock protocol. */
-  readonly #answered = new Set<string>();
   /** The machine's clock minus the monotonic clock, at the last reading. */
   #machineMs: number;
   /** What is added to the machine's clock. */
@@ -136,7 +132,6 @@ export class ClusterClock {
     if (isLive) this.#peers.add(name);
     else {
       this.#peers.delete(name);
-      this.#answered.delete(name);
     }
     if (hadNobody && !this.#isConfirmed) this.#voteAt(0);
   }
@@ -149,16 +144,6 @@ export class ClusterClock {
     const isChecked = !this.isVoting && nowMs - this.#votedMs < REPEAT_MS && this.#sinceMs < this.#votedMs;
     if (!isChecked) this.#voteAt(this.#votedMs + PAUSE_MS);
     return isChecked;
-  }
-
-  /**
-   * True when every peer has answered a clock request, which shows that its release supports them. Otherwise it sends
-   * requests to some of the peers that have not.
-   */
-  haveAllAnswered(nowMs: number): boolean {
-    const missing = [...this.#peers].filter((name) => !this.#answered.has(name));
-    for (const name of missing.slice(0, ROLL_CALL_MAX)) this.#ask(nowMs, name);
-    return missing.length === 0;
   }
 
   /** Returns the answer to a member's request; undefined when it cannot be read. */
@@ -176,7 +161,6 @@ export class ClusterClock {
     const input = new MessageReader(answer);
     const [askedMs, machineMs, usedMs, ageMs] = [input.varint(), input.varint(), input.varint(), input.varint()];
     if (input.refused !== undefined || !this.#peers.has(name)) return;
-    this.#answered.add(name);
     const vote = this.#vote;
     if (!vote?.voters.includes(name) || nowMs - askedMs > ROUND_TRIP_MAX_MS) return;
     vote.ballots.set(name, { name, machineMs: machineMs - nowMs, usedMs: usedMs - nowMs, sinceMs: nowMs - ageMs });

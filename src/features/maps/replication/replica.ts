@@ -118,7 +118,6 @@ export class Replica {
   readonly #missed: MissedRecords;
   readonly #comparisonsPort: ComparisonsPort;
   #handover: Handover | undefined;
-  readonly #clock: ClusterClock;
   readonly #replicaPeers: ReplicaPeers;
   readonly #requests: RecordRequests;
   /** When the wall clock's next second begins after the last tick(). Values expire by the second. */
@@ -157,7 +156,6 @@ export class Replica {
   ) {
     this.#replicaPeers = new ReplicaPeers(peers, options.isLocal, announced);
     this.store = store;
-    this.#clock = clock;
     this.#options = options;
     this.#prng = prng;
     this.#send = send;
@@ -181,7 +179,6 @@ export class Replica {
       patienceMs: () => massStart.roundTripMs,
       rivalOf: (source, race) => this.#rivalOf(source, race),
       isKeyless: this.#isKeyless,
-      doesUnpack: (peer) => peers.get(peer)?.unpacks === true,
       send: (to, body, isReliable, ticket, isDense) => {
         const sent: Sent = (atMs, isWritten) => this.#exchanges.sent(atMs, ticket, isWritten);
         this.#say(to, BODY.exchange, body, isReliable, ticket === 0 ? undefined : sent, isDense);
@@ -607,7 +604,7 @@ export class Replica {
     // If this replica has completed no exchange yet and its partner has gone or lacks the map, try another member at
     // once. Otherwise the replica would stay empty until the next regular exchange.
     const peers = this.#replicaPeers;
-    const isUseless = !peers.mayShare(report.peer) || (peers.announces(report.peer) && !peers.has(report.peer));
+    const isUseless = !peers.mayShare(report.peer) || !peers.has(report.peer);
     if (isUseless && !this.#initialSync.hasFinishedAny) this.#schedule.now(nowMs);
   }
 
@@ -617,7 +614,7 @@ export class Replica {
     // A request could arrive after our announcement that the map is closed, and would then show the map as open.
     if (this.#exchanges.isLeaving) return;
     this.#history.noteCompared(nowMs, peer, isOpener, isOlder);
-    const request = this.#replicaPeers.announces(peer) ? this.#owners.request() : undefined;
+    const request = this.#owners.request();
     if (request) this.#sayAnyLength(peer, BODY.endsWanted, request);
     for (const slot of this.restoration.takeLacked()) if (this.store.table.has(slot)) this.spreader.add(slot, true);
     if (this.#options.intervalMs > 0) this.#missed.noteCompared(nowMs, peer);
@@ -669,14 +666,12 @@ export class Replica {
     // it is the time of the restored snapshot, or 0 without one.
     const knownMs =
       nowMs - this.#history.sinceMs >= folds.keptMs ? wallMs : Math.min(wallMs, this.restoration.latestMs);
-    if (knownMs > 0 && isFirst(node, this.#replicaPeers.names))
-      folds.fold(knownMs, () => this.#clock.haveAllAnswered(nowMs));
+    if (knownMs > 0 && isFirst(node, this.#replicaPeers.names)) folds.fold(knownMs);
   }
 
   /**
    * Starts an exchange with one of the members whose tombstone checksum is missing or differs from ours
-   * (tombstone-collector.ts). Either that member lacks some tombstones, or it runs an older release and does not have
-   * the map.
+   * (tombstone-collector.ts). That member may lack some tombstones.
    */
   #askMissing(nowMs: number): void {
     const { missing } = this.#collector;

@@ -90,9 +90,9 @@ export class CounterFolds {
 
   /**
    * Folds each counter that has enough parts older than the retention time. `knownMs` is the time up to which we have
-   * all writes. `mayFold` is called only when there is something to fold.
+   * all writes.
    */
-  fold(knownMs: number, mayFold: () => boolean): void {
+  fold(knownMs: number): void {
     const store = this.#store;
     for (const name of store.groupsOf(KEY_SPACE.counter)) {
       const before = this.#folds.get(latin1(name));
@@ -109,7 +109,7 @@ export class CounterFolds {
         const sums = readSums(payload);
         [up, down, count] = [up + sums.up, down + sums.down, count + 1];
       }
-      if ((count < FOLDED_MIN && !isReset) || !mayFold()) continue;
+      if (count < FOLDED_MIN && !isReset) continue;
       const key = recordKey(KEY_SPACE.counter, name, bytesOf(store.nextWrite(KEY_SPACE.counter).writer + FOLD_SUFFIX));
       store.overwrite(key, writeSums({ up, down }, untilMs, (before?.resets ?? 0) + Number(isReset)));
     }

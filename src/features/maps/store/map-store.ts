@@ -292,8 +292,8 @@ export class MapStore implements ReconcileStore {
     if (key.space === KEY_SPACE.counter && this.folds.contains(entry, key)) return this.#cover(entry);
     const slot = this.table.findOf(entry);
     const held = slot < 0 ? undefined : this.read(slot);
-    // Do not accept a tombstone for an expiry that is still in our future. It comes from a member of an older release
-    // whose clock is ahead of ours.
+    // Do not accept a tombstone for an expiry that is still in our future. It comes from a snapshot (record.ts)
+    // of a member whose clock is ahead of ours.
     if (entry.kind === KIND.tombstone && expiryOf(entry.value) > wallMs)
       return held?.writer === entry.writer && held.sequence === entry.sequence ? 'stale' : 'refused';
     if (!held) {

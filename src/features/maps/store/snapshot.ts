@@ -79,7 +79,6 @@ export function* snapshotChunks(
   // written afterwards still contains that deletion.
   const purged = new MessageWriter();
   writePurged(purged, keys ? [] : store.tombstones.purged);
-  // Omit the `purged` frame when it is empty, because older releases do not know this kind of frame.
   if (purged.length > 1) yield frames.frame(FRAME.purged, purged.toBytes());
   yield frames.frame(FRAME.end, new Uint8Array(0));
 }

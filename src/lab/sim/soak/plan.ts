@@ -40,16 +40,11 @@ export interface SoakPlan {
   readonly losesZones: boolean;
   /** True when leaves read the maps. */
   readonly hasLeaves: boolean;
-  /**
-   * True for a run that includes members of release 0.3.0. The run then exercises and checks only the behaviour that
-   * release 0.3.0 gets right.
-   */
-  readonly isMixed: boolean;
 }
 
-export function drawPlan(random: Prng, isMixed: boolean): SoakPlan {
+export function drawPlan(random: Prng): SoakPlan {
   const pick = <T>(...items: T[]): T => items[random.below(items.length)] as T;
-  const plan: SoakPlan = {
+  return {
     durationMs: random.below(20) === 0 ? 240_000 : 80_000,
     members: random.below(20) === 0 ? 7 : pick(1, 1, 2, 2, 3, 3, 4, 5),
     zones: pick(0, 0, 3),
@@ -62,14 +57,10 @@ export function drawPlan(random: Prng, isMixed: boolean): SoakPlan {
     sessionTtlsMs: pick([], [300, 2000], [2000, 20_000]),
     hasWritingListener: pick(true, false, false),
     hasRegistry: pick(true, false),
-    leavesTogether: pick(true, false) && !isMixed,
-    losesZones: pick(true, true, false) && !isMixed,
-    hasLeaves: pick(true, false) && !isMixed,
-    isMixed,
+    leavesTogether: pick(true, false),
+    losesZones: pick(true, true, false),
+    hasLeaves: pick(true, false),
   };
-  if (!isMixed) return plan;
-  const members = Math.max(3, plan.members);
-  return { ...plan, members, skewMs: 0, opensLate: false, isLimited: false, hasWritingListener: false };
 }
 
 export function optionsOf({ isLimited }: SoakPlan): MapOptions {

@@ -164,7 +164,6 @@ export class Soak {
     const successor = await this.#start();
     for (const name of leaving.flatMap(({ opened }) => [...opened.keys()]))
       if (!successor.opened.has(name)) this.#open(successor, name);
-    if (this.#plan.isMixed) await this.#pass(SLOW_DELIVERY_MS);
     for (const member of leaving) {
       this.#note(`${member.node.name} leaves`);
       member.isEnding = true;
@@ -217,10 +216,7 @@ export class Soak {
         versions.push([version, keptMs + lateMs]);
       }
     };
-    // Set no deadline for removing this member's records if some members run release 0.3.0. In that release, each
-    // member that joins restarts the TTL of a departed owner's records.
-    const lateMs = this.#plan.isMixed ? Number.POSITIVE_INFINITY : EXPIRY_MS;
-    for (const { model } of this.#workloads.values()) end(model, `own/${name}/`, OWNER_TTL_MS, lateMs);
+    for (const { model } of this.#workloads.values()) end(model, `own/${name}/`, OWNER_TTL_MS, EXPIRY_MS);
     end(this.#services, `${name}/`, 0, STEP_MS);
     this.#endings.push({ name, versions });
   }
@@ -345,7 +341,6 @@ export class Soak {
       const cells = readCells(map);
       workload.model.prune(nowMs, slowestMs);
       complain(workload.model.problemOf(cells, nowMs, wallMs, syncedMs), name);
-      if (this.#plan.isMixed) continue;
       complain(mirror.problemOf(cells, nowMs, EXPIRY_MS), name);
       complain(this.#growthOf(map, workload), name);
     }

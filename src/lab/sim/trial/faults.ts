@@ -114,8 +114,7 @@ export function momentsOf(simulation: Simulation, fault: Fault, periodMs: number
                 engine.commandLayer(now, 'broadcast', 'send', { data, wantsReport: i % 4 === 0 });
               }
             });
-            // Also broadcast by gossip, as older members do. These messages fill the queue until the next packet is
-            // sent.
+            // Also broadcast by gossip. These messages fill the queue until the next packet is sent.
             simulation.act(first, (engine, now) => {
               for (let i = 0; i < count; i++) engine.broadcast(now, bytesOf(`news ${fault.at} ${i}`));
             });

@@ -52,8 +52,7 @@ function* untilIdle(
     const before = { sent: simulation.packetsSent + writes, asked: queries?.count() ?? 0 };
     const rejoinPings = new RejoinPings(simulation);
     yield WINDOW_MS;
-    // The count is NaN when some engines are of a release that lacks this counter.
-    const sent = simulation.packetsSent + writes - before.sent - (rejoinPings.count(simulation) || 0);
+    const sent = simulation.packetsSent + writes - before.sent - rejoinPings.count(simulation);
     const asked = (queries?.count() ?? 0) - before.asked;
     // Each end of a link sends a keepalive every second.
     const sentMax = total((node) => packetsIn(node, WINDOW_MS) + ((messages + node.streams.size) * WINDOW_MS) / 1000);

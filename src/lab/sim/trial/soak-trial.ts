@@ -4,18 +4,10 @@ import { Soak } from '../soak/soak.ts';
 import { checkIdleAsync, relayMessages } from './idle.ts';
 import { stage, type TrialOptions, type TrialReport } from './play.ts';
 
-interface SoakTrialOptions extends TrialOptions {
-  /**
-   * True when some members run release 0.3.0. Only behaviour that this release gets right is then checked. Default
-   * false.
-   */
-  readonly isMixed?: boolean;
-}
-
 /** Runs a long, ordinary workload on maps and the registry, without packet loss. The seed determines the workload. */
-export async function runSoakTrial(seed: number, options: SoakTrialOptions = {}): Promise<TrialReport> {
+export async function runSoakTrial(seed: number, options: TrialOptions = {}): Promise<TrialReport> {
   const random = new Prng(seed ^ 0x73_6f_61_6b);
-  const plan = drawPlan(random, options.isMixed ?? false);
+  const plan = drawPlan(random);
   const { simulation, outcomeOf } = stage({ seed, history: 0, shareKernels: false }, options);
   const soak = new Soak(simulation, plan, random);
   const error: unknown = await soak

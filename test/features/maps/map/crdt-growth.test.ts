@@ -64,15 +64,6 @@ describe('the parts that ended processes leave in a counter', () => {
     expect(states(maps)).toEqual(maps.map(() => [1230, true]));
   });
 
-  it('stay while a member does not show that it understands sums', LONG, () => {
-    const { sim, maps } = afterRestarts();
-    sim.addNode('old', { lacks: ['maps'] });
-    sim.act('old', (engine, now) => engine.setReplicates(now, true));
-    sim.act('old', (engine, now) => engine.join(now, [sim.node('n0').address]));
-    sim.run(1.1 * HOUR_MS);
-    expect(states(maps)).toEqual(maps.map(() => [1200, false]));
-  });
-
   it('do not hide new additions after all clocks were set back by a day', LONG, () => {
     const { sim, maps } = afterRestarts();
     sim.run(1.1 * HOUR_MS);

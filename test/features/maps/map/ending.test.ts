@@ -185,14 +185,6 @@ describe('a lost zone', () => {
   );
 });
 
-it('a member of this release is not reported as old when the engine has lost its layers', async () => {
-  const { sim, clusters, warnings } = await programs(['a', 'b']);
-  for (const cluster of clusters) cluster.map('m');
-  await sim.runAsync(3000);
-  for (const name of ['b', 'gone']) sim.node('a').maps.driver.noteNoLayer(name);
-  expect(warnings).toEqual([]);
-});
-
 it('replicas with different secrets retry their comparison with backoff', async () => {
   const { sim, clusters } = await programs(['a', 'b']);
   const [map] = clusters.map((cluster) => cluster.map('m', { secret: cluster.name }));

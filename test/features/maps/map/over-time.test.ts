@@ -167,7 +167,7 @@ describe('expiry', () => {
     expect(missing).toBe(0);
   });
 
-  it('is not taken from an older release before its time', () => {
+  it('is not taken from a tombstone before its time', () => {
     const { simulation, maps } = mapCluster(1);
     const [map] = maps;
     map.set('lease', 'v', { ttlMs: 10_000 });

@@ -1,11 +1,12 @@
-// Messages of exchanges are packed for members that can read them.
+// Messages of exchanges are packed.
 import { describe, expect, it } from 'vitest';
+import { EXT } from '../../../../src/core/wire/constants.ts';
 import { packMessage, unpackMessage } from '../../../../src/features/maps/replication/exchange/packing.ts';
 import { Replicator } from '../../../../src/features/maps/replicator.ts';
 import { mapCluster } from './simulated.ts';
 
 /** One member has 400 records that the other one lacks. Returns how they were sent. */
-function exchange(unpacks: boolean): { bytes: number; isDense: boolean } {
+function exchange(): { bytes: number; isDense: boolean } {
   let nowMs = 1000;
   const sides = ['a', 'b'].map((node) => {
     const clocks = { now: () => nowMs, wallMs: () => 1_700_000_000_000 + nowMs };
@@ -13,7 +14,7 @@ function exchange(unpacks: boolean): { bytes: number; isDense: boolean } {
   }) as [Replicator, Replicator];
   const maps = sides.map((side) => side.open('m', { gossipFanout: 0, antiEntropyIntervalMs: 1000 }));
   for (let i = 0; i < 400; i++) maps[0]?.set(`key/${i}`, `value ${i * 7919}`);
-  const peers = ['a', 'b'].map((name) => ({ name, isLive: true, goneSinceMs: 0, unpacks }));
+  const peers = ['a', 'b'].map((name) => ({ name, isLive: true, goneSinceMs: 0 }));
   for (const side of sides) side.setPeers(nowMs, peers);
   let bytes = 0;
   let isDense = false;
@@ -35,16 +36,16 @@ function exchange(unpacks: boolean): { bytes: number; isDense: boolean } {
 }
 
 describe('packed messages', () => {
-  it('members that read packed messages get them, and others get the same messages as ever', () => {
-    const packed = exchange(true);
-    const plain = exchange(false);
-    expect([packed.isDense, plain.isDense]).toEqual([true, false]);
-    expect(packed.bytes).toBeLessThan(plain.bytes / 2);
+  it('an exchange takes fewer bytes than the text of its records', () => {
+    const texts = Array.from({ length: 400 }, (_, i) => `key/${i}value ${i * 7919}`).join('');
+    const { bytes, isDense } = exchange();
+    expect(isDense).toBe(true);
+    expect(bytes).toBeLessThan(texts.length / 2);
   });
 
   it('a member that opens a map announces that it reads packed messages', () => {
     const { simulation } = mapCluster(2);
-    expect(simulation.act('n0', (engine) => engine.member('n1')?.unpacks)).toBe(true);
+    expect(simulation.node('n1').engine.self.ext & EXT.packed).toBe(EXT.packed);
   });
 
   it('a packed message cannot become longer than a message may be, and damaged ones are refused', () => {

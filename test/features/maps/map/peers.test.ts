@@ -6,7 +6,6 @@ const PLAIN = {
   name: 'b',
   status: STATUS.alive,
   replicates: false,
-  unpacks: true,
   meta: new Uint8Array(0),
   startedMs: 1,
 };

@@ -30,7 +30,7 @@ it('a member counts once when it moves to another zone just as it is tried again
 });
 
 it('an announcement decides who has the map, whatever older answer is still on its way', () => {
-  const peer = { name: 'b', isLive: true, goneSinceMs: 0, announces: true };
+  const peer = { name: 'b', isLive: true, goneSinceMs: 0 };
   let openedMs = Number.POSITIVE_INFINITY;
   const sharers = new ReplicaPeers(new Map([['b', peer]]), false, () => openedMs);
   const after = (step) => {
@@ -55,7 +55,7 @@ it('an announcement decides who has the map, whatever older answer is still on i
 });
 
 it('a presumed peer that has sent a message stays one when the directory does not list it yet', () => {
-  const peer = { name: 'b', isLive: true, goneSinceMs: 0, announces: true };
+  const peer = { name: 'b', isLive: true, goneSinceMs: 0 };
   const directory = new Map();
   const sharers = new ReplicaPeers(new Map([['b', peer]]), false, ({ name }) => directory.get(name));
   sharers.update('b', undefined);

@@ -10,12 +10,11 @@ const read = async (cluster, key) => text(parseMixed(await cluster.requestMap({ 
 const write = (cluster, key, value) => cluster.requestMap({ do: 'set', map: 'm', key }, bytesOf(value));
 const SMALL = { limits: { valueBytes: 4 } };
 
-/** The agent's replica is the oldest, and holds a flag. Release 0.6.0 opens it like any map. */
+/** The agent's replica is the oldest, and holds a flag. */
 async function withStandby(options: object = SMALL, names = ['agent', 'app', 'other']) {
   const { sim, clusters, warnings } = await programs(names);
   const [agent, app, other] = clusters;
-  if (agent.standbyMaps) agent.standbyMaps().open('m', options);
-  else agent.map('m', options);
+  agent.standbyMaps().open('m', options);
   const standby = agent.map('m');
   standby.set('flag', 'on');
   await sim.runAsync(15_000);

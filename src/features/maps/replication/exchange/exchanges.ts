@@ -117,15 +117,13 @@ export interface ExchangeOptions {
    * result to Exchanges.sent() with that ticket. `isDense` is true when `body` is already compressed.
    */
   readonly send: (to: string, body: Uint8Array, isReliable: boolean, ticket: number, isDense: boolean) => void;
-  /** Retransmits a packet, in a form that older versions ignore. */
+  /** Retransmits a packet, as BODY.repeated. */
   readonly repeat?: (to: string, body: Uint8Array) => void;
   /** Called for each record that an exchange sends. */
   readonly sending?: (slot: number, bytes: number) => void;
   readonly finished: (report: ExchangeReport, nowMs: number) => void;
   /** True when a comparison of versions has to do, because one side cannot have the map's secret. */
   readonly isKeyless?: (peer: string) => boolean;
-  /** True when the peer supports compressed messages (see packMessage()). */
-  readonly doesUnpack: (peer: string) => boolean;
   /** Chooses the member that races with a download from `source`, and how to open that exchange (see SourceRace). */
   readonly rivalOf?: (source: string, race: number) => [peer: string, opening: Opening] | undefined;
   readonly random: () => number;
@@ -472,8 +470,8 @@ export class Exchanges {
     this.#ready.push(exchange);
   }
 
-  #queue({ outbox, peer }: Exchange, message: Uint8Array): void {
-    outbox.push(this.#options.doesUnpack(peer) ? packMessage(message) : message);
+  #queue({ outbox }: Exchange, message: Uint8Array): void {
+    outbox.push(packMessage(message));
   }
 
   #flush(exchange: Exchange): void {
@@ -489,7 +487,7 @@ export class Exchanges {
     exchange.isStreamOpen = true;
     const ticket = ++this.#lastTicket;
     this.#tickets.set(ticket, exchange);
-    this.#options.send(exchange.peer, out.toBytes(), true, ticket, this.#options.doesUnpack(exchange.peer));
+    this.#options.send(exchange.peer, out.toBytes(), true, ticket, true);
   }
 
   #head(exchange: Exchange, flags: number): MessageWriter {

@@ -12,7 +12,7 @@ const NUMBERS = 7;
  * repeats only a packet with the exchange's id and flags.
  *
  * The other side recognizes a repetition by the packet's number. Packets are numbered 1 to 7, cyclically. The number 0
- * is for the opening message, for messages on streams, and for all messages of older versions.
+ * is for the opening message and for messages on streams.
  *
  * A repetition for a finished exchange is answered with that exchange's last packet. A repetition for an unknown
  * exchange is answered with `busy`.

@@ -8,10 +8,8 @@ import type { MapStore } from '../../store/map-store.ts';
 import { KEY_SPACE, recordKey } from '../../store/record.ts';
 import { isReachable, type Peer } from './peers.ts';
 
-/** The map in which members announce their maps. All members with MAPS_BIT that have any map share it. */
+/** The map in which members announce their maps. All members that have any map share it. */
 export const DIRECTORY = 'hearsay.maps.2';
-/** The names that a program cannot open. The second is the directory of release 0.4.0. */
-export const RESERVED_MAPS: readonly string[] = [DIRECTORY, 'hearsay.maps'];
 /** Maximum number of maps that one member has open. */
 export const MAPS_MAX = 10_000;
 /** The gossip interval equals that of the built-in maps, so that the first records of both share a packet. */
@@ -24,7 +22,7 @@ export const DIRECTORY_OPTIONS: ResolvedMapOptions = resolveMapOptions({
 export const DIRECTORY_LIMITS = checkLimits({ valueBytes: 64, ownRecords: 4 * MAPS_MAX });
 
 const FLAG_LOCAL = 1;
-/** The replica is an agent's, and no program uses it. Releases up to 0.6.0 neither set nor read this flag. */
+/** The replica is an agent's, and no program uses it. */
 const FLAG_STANDBY = 2;
 const NOT_OPEN = new Uint8Array(0);
 
@@ -34,8 +32,6 @@ export interface Holders {
   readonly announced: readonly string[];
   /** Those of them whose replicas are not standby replicas. */
   readonly programs: readonly { readonly name: string; readonly openedMs: number }[];
-  /** The members of older releases, which may have any map. */
-  readonly older: readonly Peer[];
   /** False while the announcements are still being fetched. */
   readonly isFetched: boolean;
 }
@@ -80,7 +76,6 @@ export class MapDirectory {
 
   holdersOf(map: string, all: Iterable<Peer>): Holders {
     const peers = [...all].filter(isReachable);
-    const older = peers.filter(({ announces }) => !announces);
     const holders = peers
       .map((peer) => ({ peer, far: Number(peer.zone !== undefined), ms: this.openedMs(peer, map) ?? Number.NaN }))
       .filter(({ ms }) => Number.isFinite(ms))
@@ -89,8 +84,7 @@ export class MapDirectory {
     return {
       announced: holders.map(({ name }) => name),
       programs: holders.filter(({ name }) => !this.isStandby(name, map)),
-      older,
-      isFetched: this.isFetched || older.length === peers.length,
+      isFetched: this.isFetched || peers.length === 0,
     };
   }
 
@@ -105,7 +99,6 @@ export class MapDirectory {
    * is presumed to have the map.
    */
   openedMs(peer: Peer, map: string): number | undefined {
-    if (!peer.announces) return undefined;
     const payload = this.#store.get(keyOf(peer.name, map))?.payload;
     if (payload === undefined) return map === SERVICES_MAP || !this.isFetched ? undefined : Number.POSITIVE_INFINITY;
     const input = new MessageReader(payload);

@@ -12,18 +12,11 @@ export interface Peer {
   readonly isAbsent?: boolean;
   /** When it stopped being alive, ms on the clock of `nowMs`; 0 for a live member. */
   readonly goneSinceMs: number;
-  /** True when the member can read packed (compressed) messages. */
-  readonly unpacks?: boolean;
   /**
    * True when the member is on the same heartbeat ring as this node. Heartbeats carry the maps' checksums, so a missed
    * record is noticed and repaired. Each record therefore has to be sent to this member only once.
    */
   readonly isRepaired?: boolean;
-  /**
-   * True when the member announces which maps it has open. Such a member can also be asked when the processes that own
-   * records have ended.
-   */
-  readonly announces?: boolean;
   /** The start of its process by its own clock, ms since 1970; 0 when it is unknown. */
   readonly startedMs?: number;
   /** The name of its zone, if it is not in ours. */
@@ -37,9 +30,7 @@ export interface MemberLike {
   readonly name: string;
   readonly status: number;
   readonly replicates: boolean;
-  readonly unpacks: boolean;
   readonly isRepaired?: boolean;
-  readonly announcesMaps?: boolean;
   readonly meta: Uint8Array;
   /** The start of its process; 0 when it is unknown. */
   readonly startedMs: number;
@@ -152,18 +143,18 @@ export class PeerTracker {
     if (member === undefined || (isLive && !member.replicates && !hasWritten))
       return known && { name, isLive: false, isAbsent: true, goneSinceMs: nowMs };
     if (!isLive) this.#gone.add(name);
-    const { unpacks, startedMs, announcesMaps: announces = false } = member;
+    const { startedMs } = member;
     const hasLeft = member.status === STATUS.left;
     const its = isLive ? zoneOf(member.meta)?.name : undefined;
     const zone = its === this.#ownZone || this.#ownZone === undefined ? undefined : its;
     const isRepaired = this.#isRepaired && member.isRepaired === true && its === this.#ownZone;
-    const isSame = known?.isLive === isLive && known.hasLeft === hasLeft && known.unpacks === unpacks;
-    const isSameProcess = known?.startedMs === startedMs && known.announces === announces;
+    const isSame = known?.isLive === isLive && known.hasLeft === hasLeft;
+    const isSameProcess = known?.startedMs === startedMs;
     const isCutOff = zone !== undefined && this.#lostZones.has(zone);
     const isSamePlace = known?.zone === zone && known?.isRepaired === isRepaired && known.isCutOff === isCutOff;
     if (isSame && isSameProcess && isSamePlace) return undefined;
     const goneSinceMs = isLive ? 0 : known?.isLive === false ? known.goneSinceMs : nowMs;
-    return { name, isLive, hasLeft, goneSinceMs, unpacks, isRepaired, announces, startedMs, zone, isCutOff };
+    return { name, isLive, hasLeft, goneSinceMs, isRepaired, startedMs, zone, isCutOff };
   }
 }
 

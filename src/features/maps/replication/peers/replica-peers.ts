@@ -4,8 +4,8 @@ import { PeerSet } from './peer-set.ts';
 import { isReachable, type Peer } from './peers.ts';
 
 /**
- * How long we believe a member's answer "I do not have this map", ms. This applies to members that do not announce
- * their maps. Afterwards such a member is again presumed to have the map.
+ * How long we believe a member's answer "I do not have this map", ms. This applies to members that are only presumed to
+ * have the map. Afterwards such a member is presumed to have it again.
  */
 const REFUSAL_MS = 60_000;
 
@@ -19,8 +19,8 @@ export type Announced = (peer: Peer) => number | undefined;
  * The live members that share one map with this node, by zone. They are known from their announcements (MapDirectory),
  * or from a message about the map, which may arrive before its sender's announcement.
  *
- * A member of a release up to 0.4.0 is only known to have some map. It is presumed to have this one, unless it refuses
- * a message about it. The same holds for every member until we have fetched the directory.
+ * Until we have fetched the directory, every member with some map is presumed to have this one, unless it refuses a
+ * message about it.
  */
 export class ReplicaPeers {
   /** The peers in our zone, and those without a zone. */
@@ -128,10 +128,6 @@ export class ReplicaPeers {
   /** True for a live member that has this map, or that may have just opened it without our knowing yet. */
   mayShare(name: string): boolean {
     return isReachable(this.#peers.get(name)) && !this.isUnknown(name);
-  }
-
-  announces(name: string): boolean {
-    return this.#peers.get(name)?.announces === true;
   }
 
   isRemote(name: string): boolean {

@@ -67,8 +67,8 @@ export class HubRoute {
   /** The hub to which our records go now; undefined when we send them to all members ourselves. */
   choose(nowMs: number): string | undefined {
     if (nowMs >= this.#busyUntilMs) return undefined;
-    const hub = [this.#node, ...this.#peers.near.names].sort()[0] as string;
-    return this.#peers.announces(hub) ? hub : undefined;
+    const hub = [this.#node, ...this.#peers.near.names].sort()[0];
+    return hub === this.#node ? undefined : hub;
   }
 
   /** Notes that these records are being sent to the hub, and should come back from it. */
