@@ -214,7 +214,7 @@ export class OperatorWarnings {
   #checkReleases(engine: GossipEngine): void {
     const member = this.#reported.has('HEARSAY_OLD_MEMBER') ? undefined : engine.outdatedMember;
     if (member === undefined) return;
-    const message = `${JSON.stringify(member)} runs a release of hearsay that is too old for this one. It stays a member, but shares no maps or services with this node, and calls to it may fail. Upgrade it.`;
+    const message = `${JSON.stringify(member)} runs a release of hearsay that is too old for this one. It stays a member, but maps, services, topics and calls may not reach it. Upgrade it.`;
     this.#warn('HEARSAY_OLD_MEMBER', { member }, message);
   }
 

@@ -72,7 +72,7 @@ describe.each([
   it.each([
     ['data', 'ds', []],
     ['a keepalive', 'ks', []],
-    ['a keepalive after the session has begun', 'skk', ['data']],
+    ['a keepalive after the session has begun', 'ssk', ['data', 'data']],
   ])("the handshake's writer may not send %s", (_, script, before) => {
     expect(dial(script)).toEqual(['opened', ...before, 'closed']);
   });

@@ -25,6 +25,7 @@ import {
   words,
 } from '../../../src/features/layers/leaves/message.ts';
 import { ENVELOPE, encodeEnvelope, parseEnvelope } from '../../../src/features/layers/messages/envelope.ts';
+import { DIRECTORY } from '../../../src/features/maps/replication/peers/map-directory.ts';
 import { Replicator } from '../../../src/features/maps/replicator.ts';
 import { deadBytes } from '../../helpers/messages.ts';
 import { encoded, encodeMessage } from './encode.ts';
@@ -104,7 +105,7 @@ function mapMessages(): Uint8Array[] {
     while (a.work(nowMs)) {}
     for (let message = a.poll(); message; message = a.poll()) messages.push(message.bytes);
   }
-  return messages;
+  return messages.filter((bytes) => !Buffer.from(bytes).includes(DIRECTORY));
 }
 
 function replicator(node: string): Replicator {

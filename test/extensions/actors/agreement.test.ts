@@ -34,13 +34,3 @@ test.each([
   expect(logs.filter(({ shards }) => shards).map(({ code }) => code)).toEqual(['HEARSAY_SHARD_COUNT']);
   await sim.cluster('odd').leave({ rejectOnLoss: true });
 });
-
-test('a host without a store refuses the shards of a host that names no storage and sends no state', async () => {
-  const { sim, host } = await startActors(0, COUNTERS);
-  sim.addNode('old', { seeds: ['c'] }).logger = { debug() {}, info() {}, warn() {}, error() {} };
-  const old = sim.cluster('old').shards('a', { count: 64, gain() {}, answer: () => '[7]' });
-  await old.settled();
-  await expect(host('odd', { count: 64 }).shards.ready()).rejects.toThrow('has no `store`');
-  await old.settled();
-  expect((await old.status()).hosts.map(({ open }) => open.length)).toEqual([0, 64]);
-});

@@ -78,7 +78,7 @@ export const CREATE_ALARMS: Statement<undefined> = {
  * the states with those of a dump that lacks it.
  *
  * A check that always holds takes its name. A dump of 0.5.0 drops the constraint by that name, and would fail without
- * it. And a host of 0.5.0 that finds the name does not add the foreign key again.
+ * it.
  *
  * Hosts work with the foreign key too. If this one may not remove it, or the tables are busy, a later start tries again.
  */

@@ -71,7 +71,7 @@ describe('a map that only some members have', () => {
 
 it('a program cannot open the map in which members announce theirs', () => {
   const { simulation } = mapCluster(1);
-  expect(() => simulation.map('n0', 'hearsay.maps')).toThrow('is reserved');
+  expect(() => simulation.map('n0', 'hearsay.maps.2')).toThrow('is reserved');
 });
 
 describe('30 members that write ten times a second', () => {
