@@ -1,5 +1,7 @@
 // Messages of exchanges are packed.
 import { describe, expect, it } from 'vitest';
+import { ROW } from '../../../../src/core/kernels/layout.ts';
+import { bytesOf } from '../../../../src/core/util/bytes.ts';
 import { EXT } from '../../../../src/core/wire/constants.ts';
 import { packMessage, unpackMessage } from '../../../../src/features/maps/replication/exchange/packing.ts';
 import { Replicator } from '../../../../src/features/maps/replicator.ts';
@@ -45,8 +47,9 @@ describe('packed messages', () => {
 
   it('a member that opens a map announces that it reads packed messages', () => {
     const { simulation } = mapCluster(2);
-    const { table } = simulation.node('n1');
-    expect(table.ext(table.selfSlot) & EXT.packed).toBe(EXT.packed);
+    const { table } = simulation.node('n0').kernels;
+    const row = table.rowsOffset + table.find(bytesOf('n1')) * ROW.stride;
+    expect(table.u32[(row + ROW.ext) >>> 2] & EXT.packed).toBe(EXT.packed);
   });
 
   it('a packed message cannot become longer than a message may be, and damaged ones are refused', () => {
