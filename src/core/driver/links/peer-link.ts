@@ -78,7 +78,9 @@ export interface PeerLinkPort {
 }
 
 export type Opened = Extract<LinkEvent, { readonly kind: 'opened' }>;
-export type LinkStream = Pick<StreamConnection, 'onData' | 'onEnd' | 'write' | 'isFlushed' | 'persist' | 'destroy'>;
+export type LinkStream = Pick<StreamConnection, 'onData' | 'onEnd' | 'write' | 'persist' | 'destroy'> & {
+  readonly isFlushed?: boolean;
+};
 
 /**
  * Runs one link after its hello message: the handshake, records, keepalives and flow control. The link counts as open

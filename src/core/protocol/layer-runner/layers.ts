@@ -6,7 +6,7 @@ import { readsBatches } from '../../wire/capabilities.ts';
 import { EXT, STATUS } from '../../wire/constants.ts';
 import { TIMER } from '../base/timers.ts';
 import type { BuiltInLayer, BuiltInPort } from '../built-in.ts';
-import type { Layer, LayerKind, LayerPort, MemberChange, MemberRef, SendOptions, ZoneView } from '../layer.ts';
+import type { Layer, LayerKind, MemberChange, MemberRef, SendOptions, ZoneView } from '../layer.ts';
 import type { Context } from '../table/context.ts';
 import { IncapableMembers } from '../table/incapable-members.ts';
 import type { ZoneScope } from '../table/scope.ts';
@@ -54,14 +54,14 @@ export interface LayerCarrier extends ZoneActions {
   send(slot: number, message: Uint8Array, options: SendOptions): void;
   /** Passes a broadcast to the program. Returns false when it had already arrived. */
   deliverBroadcast(id: string, origin: string, payload: Uint8Array): boolean;
-  deliverBatch: Required<LayerPort>['deliverBatch'];
+  deliverBatch(id: string, origin: string, batch: Uint8Array): boolean;
   /** Sends a broadcast to a member that does not have the layer `broadcast`. */
   sendPlainBroadcast(slot: number, id: string, origin: string, payload: Uint8Array): void;
   /** Spreads a message in two hops (see LayerPort.sendOnSlices()). Here each body begins with the layer's id byte. */
   sendOnSlices(firstHop: Uint8Array | undefined, secondHop: Uint8Array): void;
   /** See BuiltInPort.holdForSlice(). Here each body begins with the layer's id byte. */
   holdForSlice: BuiltInPort['holdForSlice'];
-  setChecksum: LayerPort['setChecksum'];
+  setChecksum(id: number, checksum: number | undefined): void;
   ping(slot: number, report: (nowMs: number, payload: Uint8Array | undefined) => void): void;
   /** Gossips `payload` as a plain memberlist user message. `done` is called after its last retransmission. */
   gossipPlain(payload: Uint8Array, done: () => void): void;

@@ -1,3 +1,4 @@
+import type { NodeDriver } from '../../../core/driver/node-driver.ts';
 import type { Address } from '../../../core/util/address.ts';
 import type { SimNode } from '../node/sim-node.ts';
 import { packetCostUs } from '../time/shared-cpu.ts';
@@ -9,7 +10,7 @@ import { PacketPool } from './packet-pool.ts';
 export type Station = Pick<SimNode, 'name' | 'address' | 'traffic' | 'isUp' | 'life' | 'pausedUntilMs' | 'stepMs'> & {
   readonly cpu?: Processor | undefined;
   readonly socket?: { readonly packetsMax: number; unread: number } | undefined;
-  readonly driver: Pick<SimNode['driver'], 'addPacket' | 'handlePackets'>;
+  readonly driver: Pick<NodeDriver, 'addPacket' | 'handlePackets'>;
 };
 
 /** A packet on its way to a node. The objects are reused, because a run has millions of packets. */

@@ -4,7 +4,7 @@ import { Prng } from '../../../core/util/prng.ts';
 import { PacketEnvelope } from '../../../core/wire/packet.ts';
 import { LeafEngine, type LeafEvent } from '../../../features/leaf/engine.ts';
 import type { PacketCourier, Station } from '../network/packet-courier.ts';
-import type { Step, Timeline } from '../time/timeline.ts';
+import type { Timeline } from '../time/timeline.ts';
 
 /** Addresses of leaves are 11.x.y.z:7946. */
 const NETWORK = 11;
@@ -31,7 +31,7 @@ export interface LeafOutside {
 }
 
 /** A simulated leaf. Its driver is much smaller than that of a node, because a leaf has no streams. */
-export class SimLeaf implements Station, Step {
+export class SimLeaf {
   /** Name of the leaf. */
   readonly name: string;
   readonly address: Address;

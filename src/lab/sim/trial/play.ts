@@ -17,7 +17,9 @@ export interface Playable {
   endState?(): Iterable<string>;
 }
 
-type Outcome = Pick<TrialReport, 'problem' | 'healMs' | 'virtualMs' | 'steps' | 'packets' | 'digest' | 'packetDigest'>;
+type Outcome = Pick<TrialReport, 'problem' | 'healMs' | 'virtualMs' | 'steps' | 'packets' | 'digest'> & {
+  readonly packetDigest: number;
+};
 
 /**
  * Creates the simulation for a trial. After the run, call the returned `outcomeOf` to build the trial's result, with
