@@ -1,5 +1,6 @@
 import { request as httpRequest, type IncomingMessage, type RequestOptions } from 'node:http';
 import { dirname } from 'node:path';
+import { buffer } from 'node:stream/consumers';
 import { formatHostPort, parseAddressParts } from '../core/util/address.ts';
 import { findAgents, HTTP_PORT, socketPath as socketOf } from './system/places.ts';
 
@@ -98,7 +99,7 @@ export class AgentClient {
   }
 
   async bytes(method: string, path: string, options: AskOptions = {}): Promise<Buffer> {
-    return bytesOf(await this.#ask(method, path, options));
+    return buffer(await this.#ask(method, path, options));
   }
 
   /** Reads a streaming answer line by line. Ends when the agent ends it, or when the signal aborts. */
@@ -133,7 +134,7 @@ export class AgentClient {
     while (!signal?.aborted) {
       try {
         const response = await this.#ask('GET', path, { query: { ...query, index }, signal, answerMs: 0 });
-        const answer = JSON.parse((await bytesOf(response)).toString()) as T;
+        const answer = JSON.parse((await buffer(response)).toString()) as T;
         const next = response.headers['x-consul-index'] as string | undefined;
         if (next !== index) yield answer;
         index = next;
@@ -149,7 +150,7 @@ export class AgentClient {
     if (statusCode < 400) return response;
     throw new AgentRefused(
       statusCode,
-      (await bytesOf(response)).toString().trim() || `the agent answered ${statusCode}`,
+      (await buffer(response)).toString().trim() || `the agent answered ${statusCode}`,
     );
   }
 
@@ -200,10 +201,4 @@ export function urlOf(address: string): string {
   if (/^https?:\/\//i.test(address)) return address;
   const parts = parseAddressParts(address);
   return `http://${parts ? formatHostPort(parts.host || '127.0.0.1', parts.port ?? HTTP_PORT) : address}`;
-}
-
-async function bytesOf(response: IncomingMessage): Promise<Buffer> {
-  const pieces: Buffer[] = [];
-  for await (const piece of response) pieces.push(piece as Buffer);
-  return Buffer.concat(pieces);
 }

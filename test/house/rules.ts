@@ -270,8 +270,8 @@ const BANNED: readonly BannedWord[] = [
     why: 'outputs are polled, nothing is scheduled',
   },
   { where: PURE, word: /\bprocess\./, why: 'it knows no process' },
-  // bytes.ts asks Node for memory without zeros, where there is a Node.
-  { where: PURE, word: /\bBuffer\b/, except: ['src/core/util/bytes.ts'], why: 'Uint8Array works everywhere' },
+  // bytes.ts converts with Buffer, and returns only plain arrays.
+  { where: PURE, word: /\bBuffer\b/, except: ['src/core/util/bytes.ts'], why: 'its slice() does not copy' },
   {
     where: /^(test|bench|examples|scripts)\//,
     word: /dist\/(kernels|protocol|util|wire|maps|driver|transport|loadtest|pool|cluster|sim)\//,

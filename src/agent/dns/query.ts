@@ -1,3 +1,5 @@
+// dns-packet takes four times as long for a query, and half a millisecond for 500 bytes of compression pointers. It also
+// throws on a broken packet, whose error answer needs the EDNS record.
 import {
   CLASS,
   DATAGRAM_BYTES,

@@ -1,5 +1,5 @@
 import type { Address } from '../util/address.ts';
-import { formatIp, parseIp, socketHost } from '../util/address.ts';
+import { formatIp, parseIp, plainIp, socketHost } from '../util/address.ts';
 
 /** Maximum number of addresses per cache. A full cache starts again empty, so memory is limited whoever sends to us. */
 const CACHE_ENTRIES_MAX = 16384;
@@ -98,16 +98,4 @@ export function v4Word(bytes: Uint8Array, at: number): number {
     ((bytes[at + 2] as number) << 8) |
     (bytes[at + 3] as number)
   );
-}
-
-/** The 4 bytes of a mapped IPv4 address. Other addresses are returned unchanged. */
-export function plainIp(ip: Uint8Array): Uint8Array {
-  return isMapped(ip, 0) ? ip.slice(12) : ip;
-}
-
-/** True when the 16 bytes at `at` are ::ffff:a.b.c.d. */
-export function isMapped(bytes: Uint8Array, at: number): boolean {
-  if (bytes.length < at + 16) return false;
-  for (let i = 0; i < 10; i++) if (bytes[at + i] !== 0) return false;
-  return bytes[at + 10] === 0xff && bytes[at + 11] === 0xff;
 }

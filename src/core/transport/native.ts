@@ -1,5 +1,6 @@
 import { hasNativeClass, loadNative, nativeClass } from '../kernels/native.ts';
 import type { LeaseOffload } from './lease-offload.ts';
+import { IS_NODE } from './runtime.ts';
 
 /** The batched UDP socket of the addon, as native/binding/udp.hpp exports it. */
 export interface NativeUdpSocket extends LeaseOffload {
@@ -51,8 +52,7 @@ export type NativeUdpConstructor = new (
  * needs (uv_poll_init).
  */
 export function nativeUdp(): NativeUdpConstructor | undefined {
-  const { bun, deno } = process.versions;
-  if (bun || deno || process.env['HEARSAY_BACKEND'] === 'js' || !hasNativeClass('UdpSocket')) return undefined;
+  if (!IS_NODE || process.env['HEARSAY_BACKEND'] === 'js' || !hasNativeClass('UdpSocket')) return undefined;
   return nativeClass<NativeUdpSocket, ConstructorParameters<NativeUdpConstructor>>('UdpSocket');
 }
 

@@ -1,3 +1,5 @@
+import { IS_NODE } from './runtime.ts';
+
 /** The minimum size of a chunk that is released, bytes. For shorter chunks the call costs more than it saves. */
 const RELEASED_BYTES_MIN = 16 * 1024;
 /**
@@ -5,8 +7,6 @@ const RELEASED_BYTES_MIN = 16 * 1024;
  * makes V8 discard all optimized code that uses typed arrays, which an occasional long message does not justify.
  */
 export const UNRELEASED_BYTES = 8 << 20;
-
-const IS_NODE = !process.versions['bun'] && !process.versions['deno'];
 
 let seenBytes = 0;
 let closedPort: InstanceType<typeof MessageChannel>['port1'] | undefined;

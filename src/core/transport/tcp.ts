@@ -1,9 +1,8 @@
 import { createServer, connect as netConnect, type Server, type Socket } from 'node:net';
 import type { Address } from '../util/address.ts';
-import { formatAddress, formatIp, parseIp, socketHost } from '../util/address.ts';
+import { formatAddress, formatIp, parseIp, plainIp, socketHost } from '../util/address.ts';
 import { errorMessage } from '../util/error-message.ts';
 import { HearsayError } from '../util/errors.ts';
-import { plainIp } from './address-cache.ts';
 import { duplicateDescriptor } from './native.ts';
 import { bindError } from './packet-socket.ts';
 import { ReadPace } from './read-pace.ts';

@@ -1,7 +1,7 @@
 import { createSocket, type RemoteInfo, type Socket } from 'node:dgram';
 import type { Address } from '../util/address.ts';
-import { formatAddress, formatIp } from '../util/address.ts';
-import { type HostCache, isMapped, peerAddresses, peerHosts } from './address-cache.ts';
+import { formatAddress, formatIp, plainIp } from '../util/address.ts';
+import { type HostCache, peerAddresses, peerHosts } from './address-cache.ts';
 import {
   BROKEN_CODES,
   bindError,
@@ -82,8 +82,7 @@ export class DgramSocket implements PacketSocket {
 
   send(to: Address, bytes: Uint8Array): void {
     if (this.#closing !== undefined) return;
-    const knownForm =
-      to.ip.length === 4 || (to.ip.length === 16 && (this.#bind.ip.length === 16 || isMapped(to.ip, 0)));
+    const knownForm = plainIp(to.ip).length === 4 || (to.ip.length === 16 && this.#bind.ip.length === 16);
     // Deno has no getSendQueueSize().
     const queuedBytes = this.#socket.getSendQueueSize?.() ?? 0;
     if (!knownForm || bytes.length > DATAGRAM_BYTES_MAX || queuedBytes + bytes.length > SEND_QUEUE_BYTES_MAX) {

@@ -92,7 +92,8 @@ export function parseAddressParts(value: unknown): AddressParts | undefined {
   return isWrongHost || (port ?? 0) > 65_535 ? undefined : { host: bracketed ?? plain, port };
 }
 
-function isMappedV4(ip: Uint8Array): boolean {
+/** True when an address of 16 bytes is ::ffff:a.b.c.d. */
+export function isMappedV4(ip: Uint8Array): boolean {
   for (let i = 0; i < 10; i++) if (ip[i] !== 0) return false;
   return ip[10] === 0xff && ip[11] === 0xff;
 }

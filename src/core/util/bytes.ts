@@ -22,7 +22,7 @@ export function jsonIn(value: Uint8Array | string): unknown {
 }
 
 /**
- * Up to about this length, a plain loop converts ASCII several times faster than TextDecoder and TextEncoder. That
+ * Up to about this length, a plain loop converts ASCII faster than TextDecoder, TextEncoder and Buffer. That
  * matters because names are short and mostly ASCII.
  */
 const SHORT_BYTES = 48;
@@ -46,20 +46,17 @@ export function bytesOf(text: string): Uint8Array {
   return bytes;
 }
 
-/** The maximum number of arguments that latin1() passes in one call. */
-const LATIN1_CHUNK = 8192;
-
 /** Converts each byte of [start, end) to one character. Use it for keys of a Map. */
 export function latin1(bytes: Uint8Array, start = 0, end = bytes.length): string {
+  if (end - start > SHORT_BYTES) return Buffer.from(bytes.subarray(start, end)).toString('latin1');
   // Collect the character codes, and convert them in one call. Appending single characters would build a V8 rope, which
   // V8 would have to flatten when the string is first used as a key.
-  const codes = new Array<number>(Math.max(0, Math.min(end - start, LATIN1_CHUNK)));
+  const codes = new Array<number>(Math.max(0, end - start));
   for (let i = 0; i < codes.length; i++) codes[i] = bytes[start + i] as number;
-  const text = String.fromCharCode(...codes);
-  return end - start > LATIN1_CHUNK ? text + latin1(bytes, start + LATIN1_CHUNK, end) : text;
+  return String.fromCharCode(...codes);
 }
 
-/** True when both hold the same bytes. */
+/** True when both hold the same bytes. For names and keys, the loop is several times as fast as Buffer.compare(). */
 export function bytesEqual(a: Uint8Array, b: Uint8Array): boolean {
   if (a.length !== b.length) return false;
   for (let i = 0; i < a.length; i++) if (a[i] !== b[i]) return false;
@@ -68,9 +65,7 @@ export function bytesEqual(a: Uint8Array, b: Uint8Array): boolean {
 
 /** Negative when `a` sorts before `b`: byte by byte, and the shorter one first. */
 export function compareBytes(a: Uint8Array, b: Uint8Array): number {
-  const length = Math.min(a.length, b.length);
-  for (let i = 0; i < length; i++) if (a[i] !== b[i]) return (a[i] as number) - (b[i] as number);
-  return a.length - b.length;
+  return Buffer.compare(a, b);
 }
 
 export function totalLength(parts: readonly Uint8Array[]): number {
@@ -79,7 +74,10 @@ export function totalLength(parts: readonly Uint8Array[]): number {
   return total;
 }
 
-/** Concatenates the parts into `out`, or into a new array when `out` is not given. */
+/**
+ * Concatenates the parts into `out`, or into a new array when `out` is not given. The result of Buffer.concat() would
+ * need a second copy: it shares its memory with other Buffers, and its slice() does not copy.
+ */
 export function concatBytes(
   parts: readonly Uint8Array[],
   out: Uint8Array = new Uint8Array(totalLength(parts)),
@@ -93,16 +91,11 @@ export function concatBytes(
 }
 
 export function toHex(bytes: Uint8Array): string {
-  let out = '';
-  for (const byte of bytes) out += byte.toString(16).padStart(2, '0');
-  return out;
+  return Buffer.from(bytes).toString('hex');
 }
 
-/** Decodes a hex text of even length. */
 export function fromHex(hex: string): Uint8Array {
-  const out = new Uint8Array(hex.length >> 1);
-  for (let i = 0; i < out.length; i++) out[i] = Number.parseInt(hex.substr(2 * i, 2), 16);
-  return out;
+  return new Uint8Array(Buffer.from(hex, 'hex'));
 }
 
 /**
@@ -125,7 +118,7 @@ export function keepable(part: Uint8Array): Uint8Array {
  * would block the engine's thread for as long as a copy would.
  */
 export function allocUnsafe(length: number): Uint8Array<ArrayBuffer> {
-  if (length <= COPIED_BYTES_MAX || typeof Buffer === 'undefined') return new Uint8Array(length);
+  if (length <= COPIED_BYTES_MAX) return new Uint8Array(length);
   return new Uint8Array(Buffer.allocUnsafeSlow(length).buffer, 0, length);
 }
 

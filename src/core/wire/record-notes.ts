@@ -1,8 +1,8 @@
 // The records in a NOTE.records (docs/internals/wire.md §11), as far as a slice leader needs them to merge notes. Maps
 // have their own codec, which also hashes the records (features/maps/reconcile/codec.ts).
 import { ByteReader } from '../util/byte-reader.ts';
+import { ByteWriter } from '../util/byte-writer.ts';
 import { concatBytes, latin1 } from '../util/bytes.ts';
-import { MessageWriter } from '../util/message-writer.ts';
 import { RECORDS_NAME_AT } from './map-notes.ts';
 
 /** A note has fewer records than this, so that their number and each writer's take one byte. */
@@ -57,7 +57,7 @@ export function readRecords(note: Uint8Array): NotedRecord[] | undefined {
 export function packRecords(head: Uint8Array, records: readonly NotedRecord[], bytesMax: number): Uint8Array[] {
   const notes: Uint8Array[] = [];
   for (let next = 0; next < records.length; ) {
-    const [first, body] = [next, new MessageWriter(bytesMax)];
+    const [first, body] = [next, new ByteWriter(bytesMax)];
     const writers = new Map<string, { readonly number: number; sequence: number }>();
     for (let lastMs = 0; next < records.length && next - first + 1 < RECORDS_MAX; next++) {
       const { writer, sequence, timeMs, rest } = records[next] as NotedRecord;
@@ -67,7 +67,7 @@ export function packRecords(head: Uint8Array, records: readonly NotedRecord[], b
       body.varint(known?.number ?? 0);
       if (!known) {
         body.varint(writer.length);
-        for (const letter of writer) body.byte(letter.charCodeAt(0));
+        for (const letter of writer) body.u8(letter.charCodeAt(0));
       }
       body.signed(sequence - (known?.sequence ?? 0));
       body.signed(timeMs - lastMs);

@@ -1,4 +1,3 @@
-import { SeenSet } from '../../core/protocol/gossip/seen-set.ts';
 import { type Address, sameEndpoint } from '../../core/util/address.ts';
 import { ByteReader } from '../../core/util/byte-reader.ts';
 import { bytesOf } from '../../core/util/bytes.ts';
@@ -30,7 +29,7 @@ const LINKS = 2;
  * The number of broadcast ids that are remembered. It exceeds the number of broadcasts that a core member keeps, so
  * that a resent broadcast is not delivered twice.
  */
-const SEEN_MAX = 2 * UPDATES_MAX;
+const SEEN_MAX = 4 * UPDATES_MAX;
 /** Delay before fetching a broadcast that a core member has announced but that has not arrived, ms. */
 const DOUBT_MS = 1000;
 /**
@@ -127,7 +126,7 @@ export class LeafEngine {
   readonly #search: Search;
   readonly #timeout = new RetransmitTimeout();
   readonly #bootId: number;
-  readonly #seen = new SeenSet(SEEN_MAX);
+  readonly #seen = new RecentIds(SEEN_MAX);
   #unicastIds: RecentIds | undefined;
   #links: CoreLink[] = [];
   readonly #requests = new Map<number, Request>();

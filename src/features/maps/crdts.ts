@@ -1,6 +1,6 @@
+import { ByteWriter } from '../../core/util/byte-writer.ts';
 import { bytesOf, concatBytes, latin1, textOf } from '../../core/util/bytes.ts';
 import { HearsayError } from '../../core/util/errors.ts';
-import { MessageWriter } from '../../core/util/message-writer.ts';
 import { MessageReader } from './reconcile/codec.ts';
 import { readSums, writeSums } from './store/counter-folds.ts';
 import { checkLength } from './store/limits.ts';
@@ -253,7 +253,7 @@ export function registerChangeOf(
 }
 
 function encodeSibling(vector: readonly (readonly [string, number])[], value: Uint8Array): Uint8Array {
-  const out = new MessageWriter(value.length + 16);
+  const out = new ByteWriter(value.length + 16);
   out.varint(vector.length);
   for (const [writer, sequence] of vector) {
     const bytes = bytesOf(writer);

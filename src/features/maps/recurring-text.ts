@@ -1,4 +1,5 @@
 import { latin1, textOf } from '../../core/util/bytes.ts';
+import { HASH_START, hashBytes } from '../../core/util/hash.ts';
 
 /** The size of the cache. It is two-way set-associative: each hash has two adjacent entries. */
 const PLACES = 1 << 15;
@@ -14,9 +15,8 @@ let kept: string[] | undefined;
 export function recurringLatin1(bytes: Uint8Array, start: number, end: number): string {
   if (end - start > BYTES_MAX) return latin1(bytes, start, end);
   kept ??= new Array<string>(PLACES).fill('');
-  // The hash is FNV-1a. Deliberate collisions only cause cache misses, which cost as much as latin1().
-  let hash = 0x811c9dc5 | 0;
-  for (let at = start; at < end; at++) hash = Math.imul(hash ^ (bytes[at] as number), 0x01000193);
+  // Deliberate collisions only cause cache misses, which cost as much as latin1().
+  const hash = hashBytes(HASH_START | 0, bytes, start, end);
   const place = (hash ^ (hash >>> 15)) & (PLACES - 2);
   const newer = kept[place] as string;
   if (isTextOf(newer, bytes, start, end)) return newer;

@@ -3,6 +3,7 @@ import { BoundedMap } from '../../core/util/bounded-map.ts';
 import { bytesOf, concatBytes } from '../../core/util/bytes.ts';
 import { HearsayError } from '../../core/util/errors.ts';
 import { Fifo } from '../../core/util/fifo.ts';
+import { HASH_START, hash32 } from '../../core/util/hash.ts';
 import { Prng } from '../../core/util/prng.ts';
 import { hmac } from '../../core/wire/crypto.ts';
 import { CHECKSUMS_MAX } from '../../core/wire/digests.ts';
@@ -696,8 +697,7 @@ function hashKeyOf(name: string, secret: Uint8Array): Uint32Array {
 
 /** FNV-1a with an additional mixing step. */
 function hash(text: string): number {
-  let value = 0x811c9dc5;
-  for (let i = 0; i < text.length; i++) value = Math.imul(value ^ text.charCodeAt(i), 0x01000193);
+  let value = hash32(HASH_START, text);
   value = Math.imul(value ^ (value >>> 16), 0x85ebca6b);
   return (value ^ (value >>> 13)) >>> 0;
 }

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { chooseBackend } from '../../../src/core/kernels/backend.ts';
 import { JS_MAP_RECORDS } from '../../../src/core/kernels/js/map-records.ts';
 import { MAP_RECORD } from '../../../src/core/kernels/layout.ts';
-import { MessageWriter } from '../../../src/core/util/message-writer.ts';
+import { ByteWriter } from '../../../src/core/util/byte-writer.ts';
 import { Prng } from '../../../src/core/util/prng.ts';
 import { REJECT } from '../../../src/core/wire/constants.ts';
 import { EntryReader, EntryWriter, MessageReader } from '../../../src/features/maps/reconcile/codec.ts';
@@ -30,7 +30,7 @@ function randomEntries(prng) {
 
 /** The count has one byte. */
 function messageOf(entries) {
-  const out = new MessageWriter();
+  const out = new ByteWriter();
   out.varint(entries.length);
   const writer = new EntryWriter(out);
   for (const entry of entries) writer.entry(entry);

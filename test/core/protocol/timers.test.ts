@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { TIMER, Timers } from '../../../src/core/protocol/base/timers.ts';
-import { SeenSet } from '../../../src/core/protocol/gossip/seen-set.ts';
+import { RecentIds } from '../../../src/core/util/recent-ids.ts';
 import { LONG } from '../../helpers/long.ts';
 
 describe('Timers', () => {
@@ -75,17 +75,17 @@ describe('Timers', () => {
   });
 });
 
-describe('SeenSet', () => {
+describe('RecentIds', () => {
   it('the set of seen ids recognises an id', () => {
-    const seen = new SeenSet(4);
+    const seen = new RecentIds(4);
     expect([seen.add('a'), seen.add('a'), seen.add('b')]).toEqual([true, false, true]);
   });
 
-  it('the set of seen ids keeps the last `capacity` ids and never more than twice as many', LONG, () => {
-    const seen = new SeenSet(10);
+  it('the set of seen ids keeps the last `capacity` ids and no more', LONG, () => {
+    const seen = new RecentIds(10);
     for (let i = 0; i < 1000; i++) {
       expect(seen.add(`id ${i}`)).toBe(true);
-      expect(seen.size).toBeLessThanOrEqual(20);
+      expect(seen.has(`id ${i - 10}`)).toBe(false);
       for (let back = Math.max(0, i - 9); back <= i; back++) expect(seen.add(`id ${back}`)).toBe(false);
     }
   });

@@ -62,7 +62,7 @@ describe('isAllowed', () => {
   const networks = ['10.0.0.0/8', '192.168.4.0/22', 'fd00::/8', '1.2.3.4/32'].map((text) => parseCidr(text) as Network);
   const outcome = (text: string): boolean => {
     const ip = parseIp(text) as Uint8Array;
-    return isAllowed(networks, ip, 0, ip.length);
+    return isAllowed(networks, ip);
   };
 
   it('an allowed network compares exactly the bits of its prefix', () => {
@@ -77,8 +77,8 @@ describe('isAllowed', () => {
 
   it('an allowed network with prefix length 0 contains every address of its family', () => {
     const all = [parseCidr('0.0.0.0/0') as Network];
-    expect(isAllowed(all, parseIp('8.8.8.8') as Uint8Array, 0, 4)).toBe(true);
-    expect(isAllowed(all, parseIp('fd00::1') as Uint8Array, 0, 16)).toBe(false);
+    expect(isAllowed(all, parseIp('8.8.8.8') as Uint8Array)).toBe(true);
+    expect(isAllowed(all, parseIp('fd00::1') as Uint8Array)).toBe(false);
   });
 
   it('text that is not a network is refused', () => {

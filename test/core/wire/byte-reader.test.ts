@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { ByteReader } from '../../../src/core/util/byte-reader.ts';
+import { ByteWriter } from '../../../src/core/util/byte-writer.ts';
 import { bytesOf, toHex } from '../../../src/core/util/bytes.ts';
-import { ByteWriter } from '../../../src/features/layers/byte-writer.ts';
 
 const message = new ByteWriter(23).u8(1).u16(0x0302).u32(0xf7060504).f32(1.5).f64(-2).text(bytesOf('é')).finish();
 const read = (input) => [input.u8(), input.u16(), input.u32(), input.f32(), input.f64(), input.text()];

@@ -1,5 +1,6 @@
 import type { EngineKernels } from '../../kernels/contract.ts';
 import { bytesOf } from '../../util/bytes.ts';
+import { HASH_START, hashBytes } from '../../util/hash.ts';
 import { systemNonces } from '../../wire/crypto.ts';
 import { labelBytes } from '../../wire/label.ts';
 import type { EnvelopeOptions } from '../../wire/packet.ts';
@@ -11,9 +12,7 @@ import type { EngineConfig } from './config.ts';
  * same moments.
  */
 export function mixedSeed(rngSeed: number, name: string): number {
-  let hash = 0x811c9dc5 ^ rngSeed;
-  for (const byte of bytesOf(name)) hash = Math.imul(hash ^ byte, 0x01000193);
-  return hash >>> 0;
+  return hashBytes(HASH_START ^ rngSeed, bytesOf(name)) >>> 0;
 }
 
 /** The settings for encoding a message: compression, CRC, encryption and label. */

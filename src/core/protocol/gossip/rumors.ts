@@ -1,6 +1,7 @@
 import { LANE } from '../../kernels/contract.ts';
 import { bytesOf, latin1, textOf, toHex } from '../../util/bytes.ts';
 import { HearsayError } from '../../util/errors.ts';
+import { RecentIds } from '../../util/recent-ids.ts';
 import { MESSAGE, REJECT } from '../../wire/constants.ts';
 import { encodeRumor, parseRumor, RUMOR_ID_BYTES, RUMOR_ORIGIN_BYTES_MAX, rumorPrefixBytes } from '../../wire/rumor.ts';
 import { countReject } from '../base/stats.ts';
@@ -10,7 +11,6 @@ import type { Context } from '../table/context.ts';
 import { BLOCK_BYTES_MAX } from '../table/queue-fields.ts';
 import type { RecordView } from '../table/record-view.ts';
 import type { GossipTicks } from './gossip-ticks.ts';
-import { SeenSet } from './seen-set.ts';
 
 const EMPTY = new Uint8Array(0);
 
@@ -23,7 +23,7 @@ export class Rumors {
   readonly #queue: UpdateQueue;
   readonly #ticks: GossipTicks;
   readonly #overheadBytes: () => number;
-  readonly #seen: SeenSet;
+  readonly #seen: RecentIds;
   readonly #id = new Uint8Array(RUMOR_ID_BYTES);
 
   /** `overheadBytes` returns how many bytes the label and the encryption add to a gossip packet. */
@@ -32,7 +32,8 @@ export class Rumors {
     this.#queue = queue;
     this.#ticks = ticks;
     this.#overheadBytes = overheadBytes;
-    this.#seen = new SeenSet(context.config.seenRumorsMax);
+    // The second half is a margin for bursts, in which a late copy follows many newer broadcasts.
+    this.#seen = new RecentIds(2 * context.config.seenRumorsMax);
   }
 
   start(): void {

@@ -76,7 +76,7 @@ export class Gate {
 
   /** True when packets and streams from this address are accepted (`allowedCidrs`). Refusals are counted. */
   accepts({ ip }: Address): boolean {
-    if (!this.#isPrivate || isAllowed(this.#networks, ip, 0, ip.length)) return true;
+    if (!this.#isPrivate || isAllowed(this.#networks, ip)) return true;
     this.#context.stats.refusedByCidr++;
     return false;
   }
@@ -195,7 +195,7 @@ export class Gate {
     if (kind === MESSAGE.pushPull && record.status !== STATUS.alive) return;
     if (record.isNamed(self.name)) return;
     const { ip } = record;
-    if (this.#isPrivate && !isAllowed(this.#networks, ip, 0, ip.length)) {
+    if (this.#isPrivate && !isAllowed(this.#networks, ip)) {
       record.refuse();
       stats.refusedByCidr++;
       return;

@@ -1,5 +1,5 @@
 import { ByteReader } from '../../../core/util/byte-reader.ts';
-import { ByteWriter } from '../byte-writer.ts';
+import { ByteWriter } from '../../../core/util/byte-writer.ts';
 
 /**
  * The messages of averaging (docs/internals/wire.md §10); an exchange consists of two:

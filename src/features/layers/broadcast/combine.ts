@@ -1,6 +1,6 @@
 import { ByteReader } from '../../../core/util/byte-reader.ts';
+import { ByteWriter } from '../../../core/util/byte-writer.ts';
 import { bytesOf, latin1, textOf } from '../../../core/util/bytes.ts';
-import { ByteWriter } from '../byte-writer.ts';
 
 /** The ways in which the answers of many members are combined into one. */
 export const COMBINE = {

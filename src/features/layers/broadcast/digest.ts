@@ -1,6 +1,6 @@
 import { BoundedMap } from '../../../core/util/bounded-map.ts';
 import { ByteReader } from '../../../core/util/byte-reader.ts';
-import { ByteWriter } from '../byte-writer.ts';
+import { ByteWriter } from '../../../core/util/byte-writer.ts';
 import { bootIdOf, countOf, idOf } from './id.ts';
 import { PARTS_MAX } from './windows.ts';
 

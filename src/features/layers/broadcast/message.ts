@@ -1,7 +1,7 @@
 import { ByteReader } from '../../../core/util/byte-reader.ts';
+import { ByteWriter } from '../../../core/util/byte-writer.ts';
 import { bytesOf } from '../../../core/util/bytes.ts';
 import { countEntries } from '../../../core/wire/batch.ts';
-import { ByteWriter } from '../byte-writer.ts';
 import { bootIdOf, countOf, ID_BYTES, idOf } from './id.ts';
 import { NAMES_MAX, NO_ANSWER, NO_NAMES, type Tally } from './tally.ts';
 

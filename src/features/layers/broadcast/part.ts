@@ -1,5 +1,5 @@
 import { ByteReader } from '../../../core/util/byte-reader.ts';
-import { ByteWriter } from '../byte-writer.ts';
+import { ByteWriter } from '../../../core/util/byte-writer.ts';
 import { bootIdOf, idOf } from './id.ts';
 
 /** A message that is longer than this travels in parts of this size. Each part is forwarded along its own tree. */

@@ -1,5 +1,5 @@
 import { ByteReader } from '../../../core/util/byte-reader.ts';
-import { ByteWriter } from '../byte-writer.ts';
+import { ByteWriter } from '../../../core/util/byte-writer.ts';
 import type { Combination } from './combine.ts';
 
 /**

@@ -1,7 +1,7 @@
 import { ByteReader } from '../../../core/util/byte-reader.ts';
+import { ByteWriter } from '../../../core/util/byte-writer.ts';
 import { bytesOf } from '../../../core/util/bytes.ts';
 import { MsgpackReader, MsgpackWriter } from '../../../core/wire/msgpack.ts';
-import { ByteWriter } from '../byte-writer.ts';
 import { type Coordinate, DIMENSIONS, ERROR_MAX, ROUND_TRIP_MAX } from './vivaldi.ts';
 
 /** The first byte of an encoded coordinate, in both hearsay's format and Serf's. */

@@ -1,6 +1,6 @@
 import { ByteReader } from '../../../core/util/byte-reader.ts';
+import { ByteWriter } from '../../../core/util/byte-writer.ts';
 import { bytesOf, concatBytes } from '../../../core/util/bytes.ts';
-import { ByteWriter } from '../byte-writer.ts';
 
 /** Id of the layer `leaves` on the wire. */
 export const LEAVES_LAYER = 7;

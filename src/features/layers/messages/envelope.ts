@@ -1,6 +1,6 @@
 import { ByteReader } from '../../../core/util/byte-reader.ts';
+import { ByteWriter } from '../../../core/util/byte-writer.ts';
 import { bytesOf, textOf } from '../../../core/util/bytes.ts';
-import { ByteWriter } from '../byte-writer.ts';
 
 /**
  * A message between two members in the layer `messages` (docs/internals/wire.md §13). `to` and `from` are names. An

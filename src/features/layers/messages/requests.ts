@@ -1,6 +1,6 @@
 import type { LayerPort, MemberRef } from '../../../core/protocol/layer.ts';
 import { backoffMs } from '../../../core/util/backoff.ts';
-import { ByteWriter } from '../byte-writer.ts';
+import { ByteWriter } from '../../../core/util/byte-writer.ts';
 
 /**
  * The subject of a request. Requests about `keys` are handled on the engine's thread, and all others are passed to the

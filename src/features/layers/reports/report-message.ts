@@ -1,6 +1,6 @@
 import { ByteReader } from '../../../core/util/byte-reader.ts';
+import { ByteWriter } from '../../../core/util/byte-writer.ts';
 import { bytesOf, textOf } from '../../../core/util/bytes.ts';
-import { ByteWriter } from '../byte-writer.ts';
 
 /**
  * What members say in the layer `reports` (docs/internals/wire.md §15), all little-endian:

@@ -8,8 +8,8 @@ import type {
 } from '../../../core/protocol/layer.ts';
 import { BoundedMap } from '../../../core/util/bounded-map.ts';
 import { ByteReader } from '../../../core/util/byte-reader.ts';
+import { ByteWriter } from '../../../core/util/byte-writer.ts';
 import { bytesOf, textOf } from '../../../core/util/bytes.ts';
-import { ByteWriter } from '../byte-writer.ts';
 import { type AnyCommand, type Command, refuseCommand } from '../command.ts';
 import { Asker, type AskResult, OUTCOME } from '../messages/requests.ts';
 import {

@@ -237,7 +237,7 @@ export class ChecksumFirstConversation implements Conversation {
   #checksums(flags: number): Uint8Array {
     const gaps = this.#store.log.isGappy ? FLAG.gappy : 0;
     const out = beginMessage(this.#plan.id, flags | gaps, 64);
-    out.word(this.#store.index.keyId);
+    out.u32(this.#store.index.keyId);
     writeSum(out, rootOf(this.#store));
     writeSum(out, this.#store.log.sum);
     this.#isWaiting = (flags & (FLAG.equal | FLAG.foreign)) === 0;

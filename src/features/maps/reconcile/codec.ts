@@ -3,8 +3,8 @@ import { numberAt } from '../../../core/kernels/js/fingerprint.ts';
 import { JS_MAP_RECORDS } from '../../../core/kernels/js/map-records.ts';
 import { MAP_LIMIT, MAP_RECORD } from '../../../core/kernels/layout.ts';
 import { ByteReader } from '../../../core/util/byte-reader.ts';
+import { ByteWriter } from '../../../core/util/byte-writer.ts';
 import { textOf } from '../../../core/util/bytes.ts';
-import { MessageWriter } from '../../../core/util/message-writer.ts';
 import { REJECT } from '../../../core/wire/constants.ts';
 import { recurringAscii, recurringText } from '../recurring-text.ts';
 import { HashedEntry } from './hashes.ts';
@@ -54,11 +54,11 @@ export class MessageReader extends ByteReader<Refused> {
 }
 
 /** Begins a message with its first three bytes: strategy, format version, flags. */
-export function beginMessage(strategy: number, flags: number, capacity: number): MessageWriter {
-  const out = new MessageWriter(capacity);
-  out.byte(strategy);
-  out.byte(FORMAT_VERSION);
-  out.byte(flags);
+export function beginMessage(strategy: number, flags: number, capacity: number): ByteWriter {
+  const out = new ByteWriter(capacity);
+  out.u8(strategy);
+  out.u8(FORMAT_VERSION);
+  out.u8(flags);
   return out;
 }
 
@@ -76,10 +76,10 @@ export function openMessage(
   return { input, flags };
 }
 
-export function writeSum(out: MessageWriter, { count, low, high }: RangeSum): void {
+export function writeSum(out: ByteWriter, { count, low, high }: RangeSum): void {
   out.varint(count);
-  out.word(low);
-  out.word(high);
+  out.u32(low);
+  out.u32(high);
 }
 
 export function readSum(input: MessageReader): RangeSum {
@@ -91,7 +91,7 @@ export function readSum(input: MessageReader): RangeSum {
  * clocks are written as differences.
  */
 export class EntryWriter {
-  readonly #out: MessageWriter;
+  readonly #out: ByteWriter;
   /**
    * For each writer that this message has named: its number in the message, from 1 up, and its last written sequence.
    */
@@ -99,7 +99,7 @@ export class EntryWriter {
   #named = 0;
   #timeMs = 0;
 
-  constructor(out: MessageWriter) {
+  constructor(out: ByteWriter) {
     this.#out = out;
   }
 
@@ -109,7 +109,7 @@ export class EntryWriter {
     out.signed(sequence - known.sequence);
     out.signed(timeMs - this.#timeMs);
     out.varint(counter);
-    out.byte(kind);
+    out.u8(kind);
     out.varint(key.length);
     out.bytes(key);
     out.varint(value.length);
@@ -156,7 +156,7 @@ export class EntryWriter {
     const known = this.#writers.get(name);
     this.#out.varint(known?.number ?? 0);
     if (known) return known;
-    this.#out.text(name);
+    this.#out.varintText(name);
     this.#named++;
     return undefined;
   }

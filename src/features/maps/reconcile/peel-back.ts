@@ -1,4 +1,4 @@
-import { MessageWriter } from '../../../core/util/message-writer.ts';
+import { ByteWriter } from '../../../core/util/byte-writer.ts';
 import { beginMessage, EntryReader, EntryWriter, entryBytesMax, openMessage, readSum, writeSum } from './codec.ts';
 import { ENTRIES_MAX, ExchangeState, isSame, rootOf } from './exchange-state.ts';
 import {
@@ -112,7 +112,7 @@ export class PeelBackConversation implements Conversation {
   /** Makes a message with the next most recent records, as many as fit into `capacity` bytes. */
   #encode(flags: number, capacity: number): Uint8Array {
     const { recent } = this.#store;
-    const body = new MessageWriter();
+    const body = new ByteWriter();
     const writer = new EntryWriter(body);
     let entries = 0;
     let isCut = false;
@@ -132,7 +132,7 @@ export class PeelBackConversation implements Conversation {
     this.stats.entriesSent += entries;
     const out = beginMessage(this.#id, flags | (this.#isDry ? FLAG.dry : 0), body.length + HEAD_BYTES);
     out.varint(this.#exchangeState.step);
-    out.word(this.#store.index.keyId);
+    out.u32(this.#store.index.keyId);
     writeSum(out, rootOf(this.#store));
     out.varint(entries);
     out.bytes(body.toBytes());

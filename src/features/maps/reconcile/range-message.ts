@@ -1,4 +1,4 @@
-import { MessageWriter } from '../../../core/util/message-writer.ts';
+import { ByteWriter } from '../../../core/util/byte-writer.ts';
 import {
   beginMessage,
   ENTRY_BYTES_MIN,
@@ -103,7 +103,7 @@ export class RangeDraft {
   readonly wants: IdsPart[] = [];
   readonly obsolete: WriteName[] = [];
   entries = 0;
-  readonly #body = new MessageWriter();
+  readonly #body = new ByteWriter();
   readonly #entries = new EntryWriter(this.#body);
   #partBytes = 0;
 
@@ -155,7 +155,7 @@ export class RangeDraft {
   ): Uint8Array {
     const out = beginMessage(strategy, flags | (roots ? RANGE_FLAG.root : 0), this.length + 128);
     out.varint(step);
-    out.word(keyId);
+    out.u32(keyId);
     if (roots) {
       writeSum(out, roots.records);
       writeSum(out, roots.versions);
@@ -174,8 +174,8 @@ export class RangeDraft {
     out.bytes(this.#body.toBytes());
     out.varint(this.pulls.length);
     for (const { depth, prefix } of this.pulls) {
-      out.byte(depth);
-      out.word(prefix);
+      out.u8(depth);
+      out.u32(prefix);
     }
     writeGroups(out, this.sums, true);
     writeGroups(out, this.lists, false);
@@ -186,7 +186,7 @@ export class RangeDraft {
 
 type Part = Range & { readonly bits?: number; readonly sums?: Uint32Array; readonly ids?: Uint32Array };
 
-function writeGroups(out: MessageWriter, parts: readonly Part[], hasBits: boolean): void {
+function writeGroups(out: ByteWriter, parts: readonly Part[], hasBits: boolean): void {
   const groups: Part[][] = [];
   for (const part of parts) {
     const group = groups.at(-1);
@@ -197,15 +197,15 @@ function writeGroups(out: MessageWriter, parts: readonly Part[], hasBits: boolea
   out.varint(groups.length);
   for (const group of groups) {
     const { depth, bits } = group[0] as Part;
-    out.byte(depth);
-    if (hasBits) out.byte(bits as number);
+    out.u8(depth);
+    if (hasBits) out.u8(bits as number);
     out.varint(group.length);
     let previous = 0;
     for (const { prefix, sums, ids } of group) {
       out.varint((prefix - previous) >>> 0);
       previous = prefix;
       if (ids) out.varint(ids.length);
-      for (const word of sums ?? ids ?? []) out.word(word);
+      for (const word of sums ?? ids ?? []) out.u32(word);
     }
   }
 }

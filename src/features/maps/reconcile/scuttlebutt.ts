@@ -1,4 +1,4 @@
-import { MessageWriter } from '../../../core/util/message-writer.ts';
+import { ByteWriter } from '../../../core/util/byte-writer.ts';
 import { beginMessage, EntryReader, EntryWriter, entryBytesMax, openMessage } from './codec.ts';
 import { type Spans, uncovered, versionBytes } from './coverage.ts';
 import { ENTRIES_MAX, ExchangeState, LISTEN } from './exchange-state.ts';
@@ -91,7 +91,7 @@ export class ScuttlebuttConversation implements Conversation {
   /** Cached send order of the writers in #pending: the most records first. Reset when a writer is added. */
   #order: readonly string[] | undefined;
   /** The buffer in which each message body is built. */
-  readonly #body = new MessageWriter();
+  readonly #body = new ByteWriter();
   /** The sequence ranges that the peer may mark as seen. They are sent after all pending records. */
   #covers: Cover[] = [];
   /**
@@ -281,7 +281,7 @@ export class ScuttlebuttConversation implements Conversation {
    * Writes pending records in scuttle-depth order: the writer with the most records first, and each writer's records by
    * ascending sequence. Returns the number of written entries.
    */
-  #fill(writer: EntryWriter, body: MessageWriter, capacity: number): number {
+  #fill(writer: EntryWriter, body: ByteWriter, capacity: number): number {
     const { log } = this.#store;
     let entries = 0;
     this.#order ??= [...this.#pending].sort(([, a], [, b]) => b.count - a.count).map(([name]) => name);
@@ -321,7 +321,7 @@ export class ScuttlebuttConversation implements Conversation {
    * that write only once it has the replacement. So if these records do not fit into the message, we report no
    * coverage, and leave that to a later exchange.
    */
-  #fillRecent(writer: EntryWriter, body: MessageWriter, capacity: number, sent: number): number {
+  #fillRecent(writer: EntryWriter, body: ByteWriter, capacity: number, sent: number): number {
     const since = this.#since ?? Number.POSITIVE_INFINITY;
     let entries = 0;
     this.#store.recent?.visitBefore(Number.POSITIVE_INFINITY, (slot, stamp) => {
@@ -341,7 +341,7 @@ export class ScuttlebuttConversation implements Conversation {
   }
 }
 
-function fits(entry: StateEntry, body: MessageWriter, capacity: number, entries: number): boolean {
+function fits(entry: StateEntry, body: ByteWriter, capacity: number, entries: number): boolean {
   return entries === 0 || (entries < ENTRIES_MAX && body.length + entryBytesMax(entry) <= capacity);
 }
 

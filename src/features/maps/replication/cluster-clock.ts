@@ -1,4 +1,4 @@
-import { MessageWriter } from '../../../core/util/message-writer.ts';
+import { ByteWriter } from '../../../core/util/byte-writer.ts';
 import type { Prng } from '../../../core/util/prng.ts';
 import { MessageReader } from '../reconcile/codec.ts';
 
@@ -270,7 +270,7 @@ function agree(aMs: number, bMs: number): boolean {
 }
 
 function varints(...numbers: readonly number[]): Uint8Array {
-  const out = new MessageWriter(8 * numbers.length);
+  const out = new ByteWriter(8 * numbers.length);
   for (const number of numbers) out.varint(Math.max(0, number));
   return out.toBytes();
 }

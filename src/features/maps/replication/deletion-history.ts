@@ -1,5 +1,5 @@
 import { BoundedMap } from '../../../core/util/bounded-map.ts';
-import { MessageWriter } from '../../../core/util/message-writer.ts';
+import { ByteWriter } from '../../../core/util/byte-writer.ts';
 import { MessageReader } from '../reconcile/codec.ts';
 import type { MapStore } from '../store/map-store.ts';
 import { readPurged, writePurged } from '../store/purged-tombstones.ts';
@@ -88,8 +88,8 @@ export class DeletionHistory {
     for (const [peer, request] of this.#requests) {
       if (nowMs - request.askedMs > ANSWER_MS) this.#requests.delete(peer);
       else if (nowMs >= request.askedMs + request.tries * RETRY_MS && request.tries++ < TRIES) {
-        const out = new MessageWriter(8);
-        out.word(this.#store.tombstones.purged.checksum);
+        const out = new ByteWriter(8);
+        out.u32(this.#store.tombstones.purged.checksum);
         this.#ask(peer, out.toBytes());
       }
     }
@@ -99,8 +99,8 @@ export class DeletionHistory {
   answer(nowMs: number, peer: string, request: Uint8Array): Uint8Array {
     const { index } = this.#store;
     const { purged } = this.#store.tombstones;
-    const out = new MessageWriter();
-    out.word(index.keyId);
+    const out = new ByteWriter();
+    out.u32(index.keyId);
     out.varint(nowMs - (this.#sharedSinceMs.get(peer) ?? this.sinceMs));
     writePurged(out, new MessageReader(request).u32() === purged.checksum ? [] : purged);
     return out.toBytes();

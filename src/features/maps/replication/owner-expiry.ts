@@ -1,5 +1,5 @@
+import { ByteWriter } from '../../../core/util/byte-writer.ts';
 import { bytesOf, textOf } from '../../../core/util/bytes.ts';
-import { MessageWriter } from '../../../core/util/message-writer.ts';
 import { MessageReader } from '../reconcile/codec.ts';
 import type { MapStore } from '../store/map-store.ts';
 import type { Peer } from './peers/peers.ts';
@@ -109,7 +109,7 @@ export class OwnerExpiry {
   request(): Uint8Array | undefined {
     if (this.#unsure.size === 0) return undefined;
     const names = [...this.#unsure].slice(0, NAMES_MAX);
-    const out = new MessageWriter();
+    const out = new ByteWriter();
     out.varint(names.length);
     for (const name of names) writeName(out, name);
     return out.toBytes();
@@ -120,13 +120,13 @@ export class OwnerExpiry {
     const names = readList(request, readName);
     if (!names) return undefined;
     const known = names.filter((name) => this.#absent.has(name));
-    const out = new MessageWriter();
+    const out = new ByteWriter();
     out.varint(known.length);
     for (const name of known) {
       const { sinceMs, isExact } = this.#absent.get(name) as Absence;
       writeName(out, name);
       out.varint(Math.max(0, nowMs - sinceMs));
-      out.byte(Number(isExact));
+      out.u8(Number(isExact));
     }
     return out.toBytes();
   }
@@ -170,7 +170,7 @@ export class OwnerExpiry {
   }
 }
 
-function writeName(out: MessageWriter, name: string): void {
+function writeName(out: ByteWriter, name: string): void {
   const bytes = bytesOf(name);
   out.varint(bytes.length);
   out.bytes(bytes);

@@ -1,5 +1,5 @@
+import { ByteWriter } from '../../../core/util/byte-writer.ts';
 import { bytesOf } from '../../../core/util/bytes.ts';
-import { MessageWriter } from '../../../core/util/message-writer.ts';
 import { MessageReader, readSum, writeSum } from '../reconcile/codec.ts';
 import { isSame } from '../reconcile/exchange-state.ts';
 import { shortId } from '../reconcile/hashes.ts';
@@ -189,7 +189,7 @@ function keyOf(name: string): Uint8Array {
 }
 
 function encode({ untilMs, sum }: Horizon): Uint8Array {
-  const out = new MessageWriter(32);
+  const out = new ByteWriter(32);
   out.varint(untilMs);
   writeSum(out, sum);
   return out.toBytes();

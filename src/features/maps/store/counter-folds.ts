@@ -1,5 +1,5 @@
+import { ByteWriter } from '../../../core/util/byte-writer.ts';
 import { bytesOf, latin1, textOf } from '../../../core/util/bytes.ts';
-import { MessageWriter } from '../../../core/util/message-writer.ts';
 import { MessageReader } from '../reconcile/codec.ts';
 import type { StateEntry } from '../reconcile/port.ts';
 import type { OwnRecords } from './own-records.ts';
@@ -131,7 +131,7 @@ export function writerOfPart(rest: Uint8Array): string {
 
 /** Encodes the sums as the payload of a counter's record. For a fold, `more` is its `untilMs` and `resets`. */
 export function writeSums({ up, down }: Sums, ...more: readonly number[]): Uint8Array {
-  const out = new MessageWriter(32);
+  const out = new ByteWriter(32);
   for (const number of [up, down, ...more]) out.varint(Math.min(Number.MAX_SAFE_INTEGER, number));
   return out.toBytes();
 }

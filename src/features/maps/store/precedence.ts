@@ -1,4 +1,4 @@
-import { bytesEqual, compareBytes } from '../../../core/util/bytes.ts';
+import { compareBytes } from '../../../core/util/bytes.ts';
 import type { StateEntry } from '../reconcile/port.ts';
 import { compareStamps, type Stamp } from './clock.ts';
 import { baseTimeOf, decodeValue, expiryOf, KEY_SPACE, type RecordKey } from './record.ts';
@@ -14,7 +14,7 @@ export function supersedes(a: StateEntry, b: StateEntry): boolean {
   if (a.writer !== b.writer) return a.writer > b.writer;
   if (a.sequence !== b.sequence) return a.sequence > b.sequence;
   if (a.kind !== b.kind) return a.kind > b.kind;
-  return !bytesEqual(a.value, b.value) && compareBytes(a.value, b.value) > 0;
+  return compareBytes(a.value, b.value) > 0;
 }
 
 /** True for a tombstone, and for a value that has expired by this time. */

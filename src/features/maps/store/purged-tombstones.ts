@@ -1,5 +1,5 @@
+import type { ByteWriter } from '../../../core/util/byte-writer.ts';
 import { mixBits } from '../../../core/util/hash.ts';
-import type { MessageWriter } from '../../../core/util/message-writer.ts';
 import type { MessageReader } from '../reconcile/codec.ts';
 
 /** Keys are hashed into 2^PLACE_BITS buckets, which this file calls "places". */
@@ -52,7 +52,7 @@ export class PurgedTombstones {
   }
 }
 
-export function writePurged(out: MessageWriter, purged: Iterable<readonly [place: number, timeMs: number]>): void {
+export function writePurged(out: ByteWriter, purged: Iterable<readonly [place: number, timeMs: number]>): void {
   const all = [...purged];
   out.varint(all.length);
   for (const [place, timeMs] of all) {

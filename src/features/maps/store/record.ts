@@ -1,5 +1,5 @@
+import { ByteWriter } from '../../../core/util/byte-writer.ts';
 import { bytesOf, concatBytes, textOf } from '../../../core/util/bytes.ts';
-import { MessageWriter } from '../../../core/util/message-writer.ts';
 import { Slab } from '../../../core/util/slab.ts';
 import { MessageReader } from '../reconcile/codec.ts';
 import type { StateEntry } from '../reconcile/port.ts';
@@ -210,13 +210,13 @@ export interface RecordValue {
 /** The maximum size of a value's head (the flags, expiry time and `base` stamp before the payload), bytes. */
 export const VALUE_HEAD_BYTES = 20;
 
-const valueHead = new MessageWriter();
+const valueHead = new ByteWriter();
 
 export function encodeValue({ expiresMs, base, payload }: RecordValue): Uint8Array {
   const hasBase = base.timeMs > 0;
   const out = valueHead;
   out.length = 0;
-  out.byte((expiresMs > 0 ? FLAG.expires : 0) | (hasBase ? FLAG.base : 0));
+  out.u8((expiresMs > 0 ? FLAG.expires : 0) | (hasBase ? FLAG.base : 0));
   if (expiresMs > 0) out.varint(expiresMs);
   if (hasBase) {
     out.varint(base.timeMs);

@@ -1,7 +1,7 @@
 import { Hash64 } from '../../../core/kernels/js/hash64.ts';
+import { ByteWriter } from '../../../core/util/byte-writer.ts';
 import { bytesOf, concatBytes, latin1, textOf } from '../../../core/util/bytes.ts';
 import { HearsayError } from '../../../core/util/errors.ts';
-import { MessageWriter } from '../../../core/util/message-writer.ts';
 import { EntryReader, EntryWriter, MessageReader } from '../reconcile/codec.ts';
 import type { StateEntry, WriterVersion } from '../reconcile/port.ts';
 import { REPLICA_SHARE } from './capacity.ts';
@@ -62,14 +62,14 @@ export function* snapshotChunks(
   const dormant = keys ? [] : [...store.tombstones.dormants.deleted];
   for (let i = 0; i < dormant.length; i += DORMANT_MAX)
     yield frames.frame(FRAME.dormant, encodeDormant(dormant.slice(i, i + DORMANT_MAX)));
-  let body = new MessageWriter(FRAME_BYTES);
+  let body = new ByteWriter(FRAME_BYTES);
   let writer = new EntryWriter(body);
   let count = 0;
   for (const slot of keys ? slotsOf(store, keys) : store.all()) {
     writer.entry(store.read(slot));
     if (++count < ENTRIES_MAX && body.length < FRAME_BYTES) continue;
     yield frames.frame(FRAME.entries, counted(count, body));
-    body = new MessageWriter(FRAME_BYTES);
+    body = new ByteWriter(FRAME_BYTES);
     writer = new EntryWriter(body);
     count = 0;
   }
@@ -77,7 +77,7 @@ export function* snapshotChunks(
   // Write the deletion history (`purged`) last. A tombstone may be garbage-collected while the snapshot is being
   // written, and can then be missing from both the records and the dormant tombstones in the file. A history that is
   // written afterwards still contains that deletion.
-  const purged = new MessageWriter();
+  const purged = new ByteWriter();
   writePurged(purged, keys ? [] : store.tombstones.purged);
   if (purged.length > 1) yield frames.frame(FRAME.purged, purged.toBytes());
   yield frames.frame(FRAME.end, new Uint8Array(0));
@@ -190,7 +190,7 @@ function* slotsOf(store: MapStore, keys: readonly Uint8Array[]): IterableIterato
 }
 
 function encodeVersions(versions: readonly WriterVersion[]): Uint8Array {
-  const out = new MessageWriter();
+  const out = new ByteWriter();
   const writer = new EntryWriter(out);
   out.varint(versions.length);
   for (const version of versions) writer.version(version, RUNS_MAX);
@@ -198,7 +198,7 @@ function encodeVersions(versions: readonly WriterVersion[]): Uint8Array {
 }
 
 function encodeDormant(dormant: readonly (readonly [string, Dormant])[]): Uint8Array {
-  const out = new MessageWriter();
+  const out = new ByteWriter();
   out.varint(dormant.length);
   for (const [key, { writer, timeMs, counter, keptMs }] of dormant) {
     out.varint(key.length);
@@ -224,8 +224,8 @@ function decodeDormant(input: MessageReader): [string, Dormant][] {
   return dormant;
 }
 
-function counted(count: number, body: MessageWriter): Uint8Array {
-  const head = new MessageWriter(8);
+function counted(count: number, body: ByteWriter): Uint8Array {
+  const head = new ByteWriter(8);
   head.varint(count);
   return concatBytes([head.toBytes(), body.toBytes()]);
 }

@@ -1,6 +1,6 @@
 import { assert } from '../../../../core/util/assert.ts';
 import { BoundedMap } from '../../../../core/util/bounded-map.ts';
-import { MessageWriter } from '../../../../core/util/message-writer.ts';
+import { ByteWriter } from '../../../../core/util/byte-writer.ts';
 import { MessageReader } from '../../reconcile/codec.ts';
 import {
   type Conversation,
@@ -490,7 +490,7 @@ export class Exchanges {
     this.#options.send(exchange.peer, out.toBytes(), true, ticket, true);
   }
 
-  #head(exchange: Exchange, flags: number): MessageWriter {
+  #head(exchange: Exchange, flags: number): ByteWriter {
     return head(exchange.id, flags | (exchange.isOpener ? FLAG.fromOpener : this.isLeaving ? FLAG.isLeaving : 0));
   }
 
@@ -552,9 +552,9 @@ function keyOf(peer: string, id: number, isOpener: boolean): string {
   return `${isOpener ? 'o' : 'a'}${id} ${peer}`;
 }
 
-function head(id: number, flags: number): MessageWriter {
-  const out = new MessageWriter();
-  out.word(id);
-  out.byte(flags);
+function head(id: number, flags: number): ByteWriter {
+  const out = new ByteWriter();
+  out.u32(id);
+  out.u8(flags);
   return out;
 }

@@ -1,5 +1,5 @@
+import { ByteWriter } from '../../../../core/util/byte-writer.ts';
 import { bytesOf } from '../../../../core/util/bytes.ts';
-import { MessageWriter } from '../../../../core/util/message-writer.ts';
 import { SERVICES_MAP } from '../../../../core/wire/map-notes.ts';
 import { type ResolvedMapOptions, resolveMapOptions } from '../../map-options.ts';
 import { MessageReader } from '../../reconcile/codec.ts';
@@ -61,10 +61,10 @@ export class MapDirectory {
   opened(map: string, isLocal: boolean, isStandby: boolean): void {
     const key = keyOf(this.#store.node, map);
     if (map === SERVICES_MAP && !this.#store.get(key)) return;
-    const out = new MessageWriter(16);
+    const out = new ByteWriter(16);
     if (isStandby && !this.#standbyMs.has(map)) this.#standbyMs.set(map, this.#store.wallMs);
     out.varint(this.#standbyMs.get(map) ?? this.#store.wallMs);
-    out.byte((isLocal ? FLAG_LOCAL : 0) | (isStandby ? FLAG_STANDBY : 0));
+    out.u8((isLocal ? FLAG_LOCAL : 0) | (isStandby ? FLAG_STANDBY : 0));
     this.#store.overwrite(key, out.toBytes());
   }
 

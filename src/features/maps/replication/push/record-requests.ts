@@ -1,4 +1,4 @@
-import { MessageWriter } from '../../../../core/util/message-writer.ts';
+import { ByteWriter } from '../../../../core/util/byte-writer.ts';
 import { MessageReader } from '../../reconcile/codec.ts';
 import type { StateEntry } from '../../reconcile/port.ts';
 import type { MapStore } from '../../store/map-store.ts';
@@ -88,7 +88,7 @@ export class RecordRequests {
   }
 
   #request(to: string, names: readonly RecordName[]): void {
-    const out = new MessageWriter();
+    const out = new ByteWriter();
     writeNames(out, names);
     if (out.length <= this.#packetBytes || names.length === 1) this.#port.send(to, BODY.want, out.written, false);
     else

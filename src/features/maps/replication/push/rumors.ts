@@ -1,4 +1,4 @@
-import { MessageWriter } from '../../../../core/util/message-writer.ts';
+import { ByteWriter } from '../../../../core/util/byte-writer.ts';
 import { EntryReader, EntryWriter, entryBytesMax, MessageReader } from '../../reconcile/codec.ts';
 import type { Refused, StateEntry } from '../../reconcile/port.ts';
 import type { MapStore } from '../../store/map-store.ts';
@@ -132,7 +132,7 @@ export function isSentByName(entry: StateEntry, capacity: number): boolean {
 }
 
 /** Scratch buffers in which Draft builds its packet. All instances share them, so only one may be in use at a time. */
-const [draftBody, draftPacket] = [new MessageWriter(), new MessageWriter()];
+const [draftBody, draftPacket] = [new ByteWriter(), new ByteWriter()];
 
 /** One packet of rumors. */
 class Draft {
@@ -174,7 +174,7 @@ class Draft {
   }
 }
 
-export function writeNames(out: MessageWriter, names: readonly RecordName[]): void {
+export function writeNames(out: ByteWriter, names: readonly RecordName[]): void {
   out.varint(names.length);
   const writer = new EntryWriter(out);
   for (const { writer: name, sequence } of names) {
@@ -220,7 +220,7 @@ export function readRumors(
 
 /** A message with only records, for a stream. */
 export function writeEntries(entries: readonly StateEntry[]): Uint8Array {
-  const out = new MessageWriter(entries.reduce((sum, entry) => sum + entryBytesMax(entry), 128));
+  const out = new ByteWriter(entries.reduce((sum, entry) => sum + entryBytesMax(entry), 128));
   const writer = new EntryWriter(out);
   out.varint(entries.length);
   for (const entry of entries) writer.entry(entry);
