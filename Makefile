@@ -108,10 +108,10 @@ diagrams: build
 #: Look for bugs (docs/internals/testing.md)
 #:   sim, sim-swarm, search    trials: one (SEED=7), many (SEEDS=200), new seeds
 sim: build
-	@$(HEARSAY) sim --seed $(SEED) $(ARGS)
+	@$(RUN) scripts/sim/main.ts sim --seed $(SEED) $(ARGS)
 
 sim-swarm: build
-	@$(HEARSAY) sim-swarm --seeds $(SEEDS) $(ARGS)
+	@$(RUN) scripts/sim/main.ts sim-swarm --seeds $(SEEDS) $(ARGS)
 
 search: $(INSTALLED)
 	@nice -n 19 $(RUN) scripts/search/main.ts --minutes $(MINUTES) $(ARGS)

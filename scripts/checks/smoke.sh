@@ -2,7 +2,7 @@
 # `make rig NAME=smoke`: short runs of what the tests leave out.
 set -euo pipefail
 for kind in --maps --zones --cuts --changes --detector --messages --chaos; do
-  node dist/cli/main.js sim-swarm --seeds 2 --threads 1 --quiet $kind
+  scripts/run scripts/sim/main.ts sim-swarm --seeds 2 --threads 1 --quiet $kind
 done
 if git cat-file -e 0ad7a0a4 2>/dev/null; then
   scripts/run scripts/sim/mixed.ts '' --seeds 1 --only maps,shards

@@ -5,12 +5,14 @@ import { randomInt } from 'node:crypto';
 import { mkdirSync, mkdtempSync, rmSync, symlinkSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { join, resolve } from 'node:path';
+import { pathToFileURL } from 'node:url';
 import { Command, Option } from 'commander';
 import { Piscina } from 'piscina';
 import { integer } from '../../src/cli/options.ts';
-import type { TrialSubject } from '../../src/cli/swarm.ts';
 import type { TrialReport } from '../../src/lab/sim/trial/play.ts';
+import type { TrialKind } from '../../test/trials/index.ts';
 import { git } from '../helpers/git.ts';
+import type * as Bundle from '../sim/bundle.ts';
 import { KINDS, passedSeeds, recordFailure, recordPassed } from './record.ts';
 
 /** A kind that lacks seeds for a release gets this many times the time of the others. */
@@ -32,14 +34,14 @@ const options = new Command('make search')
   .opts<{
     minutes: number;
     cpuMinutes?: number;
-    only?: TrialSubject[];
+    only?: TrialKind[];
     lacking?: true;
     record: boolean;
     counts?: true;
   }>();
 
 const [commit] = git('rev-parse', '--short', 'HEAD') as [string];
-const tallies = (options.only ?? (Object.keys(KINDS) as TrialSubject[])).map((kind) => ({
+const tallies = (options.only ?? (Object.keys(KINDS) as TrialKind[])).map((kind) => ({
   kind,
   earlier: passedSeeds(kind, commit),
   passed: 0,
@@ -51,18 +53,19 @@ const isLacking = ({ kind, earlier, passed }: Tally): boolean => earlier + passe
 const isOpen = (tally: Tally): boolean => tally.failed < FAILURES_MAX && (!options.lacking || isLacking(tally));
 const cpuMs = (): number => process.cpuUsage().user / 1000;
 
-function buildCopy(): string {
+/** Returns the file with the trials of the commit. */
+async function buildCopy(): Promise<string> {
   mkdirSync('out', { recursive: true });
   const copy = mkdtempSync(resolve('out/search-'));
   process.once('exit', () => rmSync(copy, { recursive: true, force: true }));
   execFileSync('tar', ['-x', '-C', copy], { input: execFileSync('git', ['archive', commit], { maxBuffer: 2 ** 30 }) });
   symlinkSync(resolve('node_modules'), join(copy, 'node_modules'));
-  for (const script of ['build:native', 'build'])
-    execFileSync('npm', ['run', '--silent', script], { cwd: copy, stdio: 'inherit' });
-  return copy;
+  execFileSync('npm', ['run', '--silent', 'build:native'], { cwd: copy, stdio: 'inherit' });
+  const { bundleTrials }: typeof Bundle = await import(pathToFileURL(join(copy, 'scripts/sim/bundle.ts')).href);
+  return bundleTrials();
 }
 
-async function problemOf(pool: Piscina, subject: TrialSubject, seed: number): Promise<string | undefined> {
+async function problemOf(pool: Piscina, subject: TrialKind, seed: number): Promise<string | undefined> {
   const hang = new AbortController();
   const limitMs = cpuMs() + THREADS * TRIAL_CPU_MS_MAX;
   const timer = setInterval(() => cpuMs() > limitMs && hang.abort(), 1000);
@@ -89,7 +92,7 @@ async function tryNewSeed(pool: Piscina, tally: Tally): Promise<void> {
 async function search(): Promise<void> {
   let isInterrupted = false;
   for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => (isInterrupted = true));
-  const filename = join(buildCopy(), 'dist/cli/swarm-worker.js');
+  const filename = await buildCopy();
   const pool = new Piscina({ filename, minThreads: THREADS, maxThreads: THREADS, execArgv: [] });
   const clock = options.cpuMinutes ? cpuMs : Date.now;
   const endMs = clock() + (options.cpuMinutes ?? options.minutes) * 60_000;

@@ -1,7 +1,7 @@
 // What the searches have run and found. Both files are committed.
 import { createHash } from 'node:crypto';
 import { readFileSync, writeFileSync } from 'node:fs';
-import type { TrialSubject } from '../../src/cli/swarm.ts';
+import type { TrialKind } from '../../test/trials/index.ts';
 import { ACTORS, MAPS, MEMBERSHIP, MESSAGES, SHARDS } from '../checks/features.ts';
 import { git } from '../helpers/git.ts';
 
@@ -10,7 +10,7 @@ const SEARCHED = 'test/lab/sim/searched.json';
 const FAILED = 'test/lab/sim/failed-seeds.json';
 
 /** For each kind of trial: the feature that it concerns, and the seeds that a release needs. */
-export const KINDS: Readonly<Record<TrialSubject, { readonly feature: readonly string[]; readonly needed: number }>> = {
+export const KINDS: Readonly<Record<TrialKind, { readonly feature: readonly string[]; readonly needed: number }>> = {
   membership: { feature: MEMBERSHIP, needed: 1 },
   zones: { feature: [...MEMBERSHIP, 'src/features/layers/zones'], needed: 1 },
   cuts: { feature: MEMBERSHIP, needed: 1 },
@@ -28,30 +28,30 @@ export const KINDS: Readonly<Record<TrialSubject, { readonly feature: readonly s
 };
 
 export interface Failure {
-  readonly kind: TrialSubject;
+  readonly kind: TrialKind;
   readonly seed: number;
   readonly problem: string;
 }
 
-type Searched = Partial<Record<TrialSubject, { readonly state: string; readonly passed: number }>>;
+type Searched = Partial<Record<TrialKind, { readonly state: string; readonly passed: number }>>;
 
 const read = <T>(file: string): T => JSON.parse(readFileSync(file, 'utf8'));
 const write = (file: string, value: unknown): void => writeFileSync(file, `${JSON.stringify(value, undefined, 2)}\n`);
 
 /** Changes with the sources of the feature, and when a release is recorded. */
-function stateOf(kind: TrialSubject, commit: string): string {
+function stateOf(kind: TrialKind, commit: string): string {
   const sources = git('ls-tree', '-r', commit, '--', ...KINDS[kind].feature);
   const releases = git('ls-tree', '-d', '--name-only', commit, 'test/released/');
   return createHash('sha256').update(`${sources} ${releases}`).digest('hex').slice(0, 12);
 }
 
 /** The number of passed seeds that count for this commit. */
-export function passedSeeds(kind: TrialSubject, commit: string): number {
+export function passedSeeds(kind: TrialKind, commit: string): number {
   const entry = read<Searched>(SEARCHED)[kind];
   return entry?.state === stateOf(kind, commit) ? entry.passed : 0;
 }
 
-export function recordPassed(kind: TrialSubject, commit: string, count: number): void {
+export function recordPassed(kind: TrialKind, commit: string, count: number): void {
   const entry = { state: stateOf(kind, commit), passed: passedSeeds(kind, commit) + count };
   write(SEARCHED, { ...read<Searched>(SEARCHED), [kind]: entry });
 }

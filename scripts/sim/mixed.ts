@@ -8,6 +8,7 @@ import type * as MassStart from './mass-start.ts';
 import { kindsOf, loadModule, loadTrials, readSweep } from './trials.ts';
 
 const sweep = readSweep();
+const SIMULATOR = ['src/lab/sim', 'test/trials'].map((folder) => join(ROOT, folder) + sep);
 
 /** For the simulator, replaces a module of src/ by one that chooses between its two versions, `Ours` and `Theirs`. */
 function choosing(file: string, name: string, body: string, form: 'class' | 'function' = 'class'): Plugin {
@@ -21,7 +22,7 @@ function choosing(file: string, name: string, body: string, form: 'class' | 'fun
     name,
     setup(plugin) {
       plugin.onResolve({ filter: /^\./ }, ({ importer, resolveDir, path }) =>
-        importer.startsWith(join(ROOT, 'src/lab/sim') + sep) && join(resolveDir, path) === join(ROOT, 'src', file)
+        SIMULATOR.some((folder) => importer.startsWith(folder)) && join(resolveDir, path) === join(ROOT, 'src', file)
           ? { path: file, namespace: name }
           : undefined,
       );

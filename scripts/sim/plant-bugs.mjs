@@ -372,7 +372,7 @@ export async function firstSeed(bug, seeds, likely = 1) {
   try {
     const outfile = join(folder, 'trial.mjs');
     await build({
-      entryPoints: [join(root, 'src/cli/swarm-worker.ts')],
+      entryPoints: [join(root, 'test/trials/index.ts')],
       outfile,
       bundle: true,
       platform: 'node',

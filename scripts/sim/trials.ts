@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { parseArgs } from 'node:util';
 import { build, type Plugin } from 'esbuild';
-import type { TRIALS } from '../../src/cli/swarm-worker.ts';
+import type { TRIALS } from '../../test/trials/index.ts';
 import { ROOT } from '../release/build.ts';
 
 type Trials = typeof TRIALS;
@@ -44,7 +44,9 @@ export function kindsOf<Kind extends string>(trials: Record<Kind, unknown>, { ki
 }
 
 export async function loadTrials(tree: string, plugins: Plugin[] = []): Promise<Trials> {
-  return (await loadModule<{ TRIALS: Trials }>(join(tree, 'src/cli/swarm-worker.ts'), plugins)).TRIALS;
+  // A commit without test/trials has all kinds in its package.
+  const file = ['test/trials/index.ts', 'src/cli/swarm-worker.ts'].map((path) => join(tree, path)).find(existsSync);
+  return (await loadModule<{ TRIALS: Trials }>(file as string, plugins)).TRIALS;
 }
 
 /** The trials must run with the backend `js`, because the addon belongs to one commit. */
@@ -73,7 +75,7 @@ function sourcesOf(name: string): string {
   const folder = join(ROOT, 'out', 'sources', commit);
   if (!existsSync(folder)) {
     mkdirSync(folder, { recursive: true });
-    execFileSync('tar', ['-x', '-C', folder], { input: git('archive', commit, 'src', 'package.json') });
+    execFileSync('tar', ['-x', '-C', folder], { input: git('archive', commit, 'src', 'test', 'package.json') });
   }
   return folder;
 }

@@ -21,6 +21,11 @@ export function hardware({ cores, memoryBytes } = containerLimits()): string {
   return `${cpuModel()}, ${availableParallelism()} cores${limits.length > 0 ? `, container of ${limits.join(' and ')}` : ''}`;
 }
 
+/** What one types before the name of the command. */
+export function programOf(command: Command): string {
+  return command.parent?.name() ?? 'hearsay';
+}
+
 /**
  * The command that repeats a run, for a POSIX shell. It has the options that were given, and those in `resolved`, whose
  * defaults depend on the machine.
@@ -34,7 +39,7 @@ export function commandLine(command: Command, resolved: Readonly<Record<string, 
     return option.required ? [option.long as string, textOf(value)] : [option.long as string];
   });
   const separator = command.args.some((word) => word.startsWith('-')) ? ['--'] : [];
-  const line = ['hearsay', command.name(), ...words, ...separator, ...command.args].map(quoted).join(' ');
+  const line = [programOf(command), command.name(), ...[...words, ...separator, ...command.args].map(quoted)].join(' ');
   // The variable also selects the sockets, so a flag --backend does not replace it.
   const backend = process.env['HEARSAY_BACKEND'];
   return backend ? `HEARSAY_BACKEND=${quoted(backend)} ${line}` : line;

@@ -1,24 +1,25 @@
 import { createWriteStream } from 'node:fs';
 import { finished } from 'node:stream/promises';
 import { Command, Option } from 'commander';
-import { describeTrial, type TrialReport } from '../lab/sim/index.ts';
+import { describeTrial, type TrialOptions, type TrialReport } from '../lab/sim/index.ts';
 import { EXIT_FAILED, EXIT_INTERRUPTED, integer, interruptSignal, outputFile } from './options.ts';
 import { reportLoss, writeReport } from './output/delivery.ts';
 import { seconds, Terminal } from './output/terminal.ts';
-import { provenanceOf } from './provenance.ts';
-import { runSwarm, type TrialSubject } from './swarm.ts';
+import { programOf, provenanceOf } from './provenance.ts';
+import { runSwarm } from './swarm.ts';
 import { TRIALS } from './swarm-worker.ts';
 
 type BackendChoice = 'native' | 'js' | 'mixed';
+type Trial = (seed: number, options: TrialOptions) => TrialReport | Promise<TrialReport>;
 
-interface SimOptions extends SubjectFlags {
+interface SimOptions {
   readonly seed: number;
   readonly backend?: BackendChoice;
   readonly trace?: string;
   readonly quiet?: boolean;
 }
 
-interface SwarmCommandOptions extends SubjectFlags {
+interface SwarmCommandOptions {
   readonly seeds: number;
   readonly from: number;
   readonly backend?: BackendChoice;
@@ -31,35 +32,35 @@ const SEED_MAX = 2 ** 32 - 1;
 /** Maximum number of failing seeds that are printed in detail. */
 const PRINTED_MAX = 20;
 
-/** The flags that select a kind of trial, each with its description. Without one, the trial tests membership. */
-const SUBJECTS = {
-  maps: 'a replicated map under faults, instead of membership alone',
-  soak: 'maps and the registry over a long time, through deploys, expiry and limits, against a reference model',
-  zones: 'zones whose WAN links break, instead of a cluster in one place',
-  cuts: 'a minority is cut off and returns, which must not harm the majority',
-  changes: 'each kind of change is made once, and must reach every member soon, in about one packet',
-  detector: 'proxies, firewalls, partial partitions and restarts, which must cause no false crash and no flapping',
-  starved: 'some members share a host whose CPU is too slow for ten seconds, and must recover with little to spare',
-  overload: 'all members share a CPU that is too slow for ten seconds, while up to half of them die',
-  splits: 'members that share a slow CPU are split, evenly or not, and one dies during the healing',
-  messages: 'programs that publish, broadcast and send, while one is slow, blocked or cut off',
-  chaos: 'up to 200 programs with default options that restart and are replaced',
-  shards: 'hosts of shards, whose contents are followed through faults',
-  actors: 'durable actors that move money while hosts and their database fail',
-} as const;
-const FLAGS = Object.keys(SUBJECTS) as (keyof typeof SUBJECTS)[];
+/** The kinds of trial that a command offers. */
+export interface TrialSet {
+  readonly trials: Readonly<Record<string, Trial>>;
+  /** The flags that select a kind, each with its description. Without one, the trial tests membership. */
+  readonly flags: Readonly<Record<string, string>>;
+  /** The module that runs them in the threads of a swarm. */
+  readonly worker: URL;
+}
 
-type SubjectFlags = { readonly [Flag in keyof typeof SUBJECTS]?: boolean };
+export const SHIPPED: TrialSet = {
+  trials: TRIALS,
+  worker: new URL('../../dist/cli/swarm-worker.js', import.meta.url),
+  flags: {
+    maps: 'a replicated map under faults, instead of membership alone',
+    zones: 'zones whose WAN links break, instead of a cluster in one place',
+    cuts: 'a minority is cut off and returns, which must not harm the majority',
+    chaos: 'up to 200 programs with default options that restart and are replaced',
+  },
+};
 
-function trialCommand(name: string): Command {
+function trialCommand(name: string, { flags }: TrialSet): Command {
   const command = new Command(name);
-  for (const [i, flag] of FLAGS.entries())
-    command.addOption(new Option(`--${flag}`, SUBJECTS[flag]).conflicts(FLAGS.slice(0, i)));
+  for (const [i, [flag, description]] of Object.entries(flags).entries())
+    command.addOption(new Option(`--${flag}`, description).conflicts(Object.keys(flags).slice(0, i)));
   return command;
 }
 
-function subjectOf(flags: SubjectFlags): TrialSubject {
-  return FLAGS.find((flag) => flags[flag]) ?? 'membership';
+function subjectOf(options: object, { flags }: TrialSet): string {
+  return Object.keys(flags).find((flag) => flag in options) ?? 'membership';
 }
 
 const backendOption = (): Option =>
@@ -68,8 +69,8 @@ const backendOption = (): Option =>
     'native addon or JS fallback (default: what HEARSAY_BACKEND says, else native where built)',
   ).choices(['native', 'js', 'mixed']);
 
-export function simCommand(): Command {
-  return trialCommand('sim')
+export function simCommand(set = SHIPPED): Command {
+  return trialCommand('sim', set)
     .description('run one simulated cluster, all of it drawn from a seed, and check its invariants')
     .addHelpText(
       'after',
@@ -83,18 +84,18 @@ Exit code 0: all invariants held; 1: one was violated; 2: wrong arguments.`,
     .option('--trace <file>', 'write every event of every node to this file ("-": standard output)', outputFile)
     .option('-q, --quiet', 'print nothing but errors')
     .action(async (options: SimOptions) => {
-      process.exitCode = await runSim(options);
+      process.exitCode = await runSim(options, set.trials[subjectOf(options, set)] as Trial);
     });
 }
 
 /** Runs one trial and prints it. Returns the exit code. */
-export async function runSim({ seed, backend, trace, quiet, ...which }: SimOptions): Promise<number> {
+async function runSim({ seed, backend, trace, quiet }: SimOptions, trial: Trial): Promise<number> {
   const terminal = new Terminal(quiet === true || trace === '-');
   const { bold, green, red } = terminal.color;
   const file = trace !== undefined && trace !== '-' ? createWriteStream(trace) : undefined;
   const written = file && finished(file).catch((error: unknown) => reportLoss(trace as string, error));
   const fromMs = performance.now();
-  const report = await TRIALS[subjectOf(which)](seed, {
+  const report = await trial(seed, {
     ...(backend ? { backend } : {}),
     ...(trace === '-' ? { trace: (line) => void process.stdout.write(`${line}\n`) } : {}),
     ...(file ? { trace: (line) => void file.write(`${line}\n`) } : {}),
@@ -115,8 +116,8 @@ export async function runSim({ seed, backend, trace, quiet, ...which }: SimOptio
   return report.problem === undefined ? 0 : EXIT_FAILED;
 }
 
-export function swarmCommand(): Command {
-  return trialCommand('sim-swarm')
+export function swarmCommand(set = SHIPPED): Command {
+  return trialCommand('sim-swarm', set)
     .description('run many simulated clusters, one per seed, on all CPU cores')
     .addHelpText(
       'after',
@@ -131,14 +132,14 @@ Exit code 0: no seed failed; 1: one did; 2: wrong arguments; 130: interrupted.`,
     .option('--json <file>', 'write the results to this file ("-": standard output)', outputFile)
     .option('-q, --quiet', 'print nothing but errors')
     .action(async (options: SwarmCommandOptions, command: Command) => {
-      process.exitCode = await runSwarmCommand(options, command);
+      process.exitCode = await runSwarmCommand(options, command, set);
     });
 }
 
 /** Runs many trials and prints the result. Returns the exit code. */
-async function runSwarmCommand(options: SwarmCommandOptions, command: Command): Promise<number> {
+async function runSwarmCommand(options: SwarmCommandOptions, command: Command, set: TrialSet): Promise<number> {
   const { seeds, from, backend, threads, json } = options;
-  const subject = subjectOf(options);
+  const subject = subjectOf(options, set);
   const terminal = new Terminal(options.quiet === true || json === '-');
   const { bold, dim, green, red } = terminal.color;
   const signal = interruptSignal();
@@ -171,6 +172,7 @@ async function runSwarmCommand(options: SwarmCommandOptions, command: Command): 
       firstSeed: from,
       seeds,
       subject,
+      worker: set.worker,
       backend,
       ...(threads !== undefined ? { threads } : {}),
       signal,
@@ -190,7 +192,7 @@ async function runSwarmCommand(options: SwarmCommandOptions, command: Command): 
   if (seedsFailed.length === 0 && !interrupted) terminal.line(`  ${green('no seed failed')}`);
   const flags = `${subject === 'membership' ? '' : ` --${subject}`}${backend ? ` --backend ${backend}` : ''}`;
   for (const seed of seedsFailed.slice(0, PRINTED_MAX))
-    terminal.line(`  run it again: hearsay sim --seed ${seed}${flags}`);
+    terminal.line(`  run it again: ${programOf(command)} sim --seed ${seed}${flags}`);
   if (json !== undefined) {
     const problems = failed.map(({ parameters, problem }) => ({ seed: parameters.seed, problem }));
     const record = {

@@ -5,35 +5,20 @@ import { openPiscina } from '../core/pool/piscina.ts';
 import { WORKER_FILE } from '../core/pool/worker-file.ts';
 import type { TrialReport } from '../lab/sim/trial/play.ts';
 
-/** What a trial tests. */
-export type TrialSubject =
-  | 'membership'
-  | 'maps'
-  | 'soak'
-  | 'zones'
-  | 'cuts'
-  | 'changes'
-  | 'detector'
-  | 'starved'
-  | 'overload'
-  | 'splits'
-  | 'messages'
-  | 'chaos'
-  | 'shards'
-  | 'actors';
-
 /** Input for a thread of the swarm. */
-export interface SwarmInput {
+export interface SwarmInput<Subject = string> {
   readonly seed: number;
-  /** What is tested. Default: membership alone. */
-  readonly subject: TrialSubject;
+  /** What is tested. */
+  readonly subject: Subject;
   readonly backend: BackendName | 'mixed' | undefined;
 }
 
 export interface SwarmOptions {
   readonly firstSeed: number;
   readonly seeds: number;
-  readonly subject?: TrialSubject;
+  readonly subject: string;
+  /** The module whose default export runs a trial. */
+  readonly worker: URL;
   readonly backend?: BackendName | 'mixed' | undefined;
   /** Default: one per processor. */
   readonly threads?: number;
@@ -47,9 +32,9 @@ const WAITING_PER_THREAD = 4;
 
 /** Runs the trials of many seeds on all CPU cores. Rejects when it is aborted or when a thread fails. */
 export async function runSwarm(options: SwarmOptions): Promise<void> {
-  const { firstSeed, seeds, subject = 'membership', backend, signal, done } = options;
+  const { firstSeed, seeds, subject, worker, backend, signal, done } = options;
   const threads = Math.min(options.threads ?? availableParallelism(), seeds);
-  const filename = fileURLToPath(new URL('../../dist/cli/swarm-worker.js', import.meta.url));
+  const filename = fileURLToPath(worker);
   const pool = openPiscina(WORKER_FILE, { filename, minThreads: threads, maxThreads: threads });
   let next = 0;
   const runner = async (): Promise<void> => {

@@ -257,7 +257,7 @@ interface BannedWord {
 }
 
 const PURE =
-  /^src\/(core|features|lab)\/(util|protocol|layers|leaf|maps|calls|shards|driver|sim|wire|kernels\/js|kernels\/arenas)\/|^src\/core\/kernels\/(contract|layout)\.ts/;
+  /^src\/(core|features|lab)\/(util|protocol|layers|leaf|maps|calls|shards|driver|sim|wire|kernels\/js|kernels\/arenas)\/|^src\/core\/kernels\/(contract|layout)\.ts|^test\/trials\//;
 const KERNELS = /^native\/kernels\//;
 
 const BANNED: readonly BannedWord[] = [

@@ -1,9 +1,9 @@
 // @module-tag long
 // `make search` adds each seed that fails to failed-seeds.json.
 import { expect, it } from 'vitest';
-import { TRIALS } from '../../../src/cli/swarm-worker.ts';
 import { readText } from '../../helpers/files.ts';
 import { SWEEP, sweep } from '../../helpers/sweep.ts';
+import { TRIALS } from '../../trials/index.ts';
 
 const failures = JSON.parse(readText('test/lab/sim/failed-seeds.json'));
 
