@@ -6,7 +6,7 @@ import { Command } from 'commander';
 import { pageOf } from '../../scripts/docs/figure-pages.ts';
 import { originLine, writeBetween } from '../../scripts/docs/markers.mjs';
 import { integer } from '../../src/cli/options.ts';
-import { type ChangeReport, runChangeTrial } from '../../src/lab/sim/trial/change-trial.ts';
+import { type ChangeReport, runChangeTrial } from '../../test/trials/change-trial.ts';
 
 const { members, write } = new Command('make bench NAME=changes')
   .option('--members <count>', 'members', integer(10, 5000), 1000)

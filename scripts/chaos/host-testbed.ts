@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import type { ChaosRun } from '../../src/lab/sim/chaos/run.ts';
-import type { HostTestbed } from '../../src/lab/sim/chaos/shards/hosts.ts';
+import type { HostTestbed } from '../../test/trials/shards/hosts.ts';
 import { ledgerFile } from '../shards/ledger-file.ts';
 import type { MemberProcess } from './member-process.ts';
 import type { NamespaceTestbed } from './namespace-testbed.ts';

@@ -5,12 +5,12 @@ import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
 import * as hearsay from 'hearsay';
 import { actors, CallRefused, postgresStore } from 'hearsay/actors';
-import type { ActorSetup } from '../../src/lab/sim/chaos/actors/ledger.ts';
-import { ActorProgram } from '../../src/lab/sim/chaos/actors/program.ts';
 import type { ProcessId, Report } from '../../src/lab/sim/chaos/history.ts';
 import { type Operation, Program } from '../../src/lab/sim/chaos/program.ts';
-import type { ShardSetup } from '../../src/lab/sim/chaos/shards/ledger.ts';
-import { ShardProgram } from '../../src/lab/sim/chaos/shards/program.ts';
+import type { ActorSetup } from '../../test/trials/actors/ledger.ts';
+import { ActorProgram } from '../../test/trials/actors/program.ts';
+import type { ShardSetup } from '../../test/trials/shards/ledger.ts';
+import { ShardProgram } from '../../test/trials/shards/program.ts';
 import { ledgerFile } from '../shards/ledger-file.ts';
 
 /** What a function can use that a scenario evaluates in this process. */

@@ -1,7 +1,7 @@
 // One process of `make shards`:  member.ts NAME LEDGER [SEED...]. Its transport can drop traffic, for the partition.
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Cluster, FaultyNetwork, FaultyTransport, NetTransport } from 'hearsay';
-import { ShardProgram } from '../../src/lab/sim/chaos/shards/program.ts';
+import { ShardProgram } from '../../test/trials/shards/program.ts';
 import { ledgerFile } from './ledger-file.ts';
 import { SETUP } from './play.ts';
 

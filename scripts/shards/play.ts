@@ -1,9 +1,10 @@
 // Five hosts under load go through a rolling restart, a kill -9 and a partition.
-import type { HostTestbed } from '../../src/lab/sim/chaos/shards/hosts.ts';
-import type { LedgerEntry, ShardSetup } from '../../src/lab/sim/chaos/shards/ledger.ts';
-import type { ShardProgram } from '../../src/lab/sim/chaos/shards/program.ts';
-import { ShardRun } from '../../src/lab/sim/chaos/shards/run.ts';
+
 import { splitOff } from '../../src/lab/sim/chaos/testbed.ts';
+import type { HostTestbed } from '../../test/trials/shards/hosts.ts';
+import type { LedgerEntry, ShardSetup } from '../../test/trials/shards/ledger.ts';
+import type { ShardProgram } from '../../test/trials/shards/program.ts';
+import { ShardRun } from '../../test/trials/shards/run.ts';
 
 export const HOSTS = ['host-1', 'host-2', 'host-3', 'host-4', 'host-5'] as const;
 const QUORUM = 3;

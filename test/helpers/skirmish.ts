@@ -3,7 +3,7 @@
 import { tuningOf } from '../../src/core/protocol/base/tuning.ts';
 import { Prng } from '../../src/core/util/prng.ts';
 import { Simulation } from '../../src/lab/sim/index.ts';
-import { rejectAt, stopProxy } from '../../src/lab/sim/network/middleboxes.ts';
+import { rejectAt, stopProxy } from '../trials/middleboxes.ts';
 
 export function playSkirmish(seed: number, sizes = [2, 2, 3, 4, 6, 9], zones: readonly string[] = []): void {
   const random = new Prng(seed);

@@ -1,16 +1,16 @@
 // All kinds of trial: those of the package, and those that only hearsay's developers run.
 import type { SwarmInput } from '../../src/cli/swarm.ts';
 import { TRIALS as SHIPPED } from '../../src/cli/swarm-worker.ts';
-import { runActorTrial } from '../../src/lab/sim/trial/actor-trial.ts';
-import { runChangeTrial } from '../../src/lab/sim/trial/change-trial.ts';
-import { runDetectorTrial } from '../../src/lab/sim/trial/detector-trial.ts';
-import { runMessageTrial } from '../../src/lab/sim/trial/message-trial.ts';
-import { runOverloadTrial } from '../../src/lab/sim/trial/overload-trial.ts';
 import type { TrialReport } from '../../src/lab/sim/trial/play.ts';
-import { runShardTrial } from '../../src/lab/sim/trial/shard-trial.ts';
-import { runSoakTrial } from '../../src/lab/sim/trial/soak-trial.ts';
-import { runSplitTrial } from '../../src/lab/sim/trial/split-trial.ts';
-import { runStarvedTrial } from '../../src/lab/sim/trial/starved-trial.ts';
+import { runActorTrial } from './actor-trial.ts';
+import { runChangeTrial } from './change-trial.ts';
+import { runDetectorTrial } from './detector-trial.ts';
+import { runMessageTrial } from './message-trial.ts';
+import { runOverloadTrial } from './overload-trial.ts';
+import { runShardTrial } from './shard-trial.ts';
+import { runSoakTrial } from './soak-trial.ts';
+import { runSplitTrial } from './split-trial.ts';
+import { runStarvedTrial } from './starved-trial.ts';
 
 export const TRIALS = {
   ...SHIPPED,

@@ -3,10 +3,10 @@
 import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
 import { join } from 'node:path';
-import type { ActorEntry, ActorSetup } from '../../../src/lab/sim/chaos/actors/ledger.ts';
-import type { ActorProgram } from '../../../src/lab/sim/chaos/actors/program.ts';
-import { type ActorFault, ActorRun, type Database, LOCKED_KEY } from '../../../src/lab/sim/chaos/actors/run.ts';
 import type { ChaosRun } from '../../../src/lab/sim/chaos/run.ts';
+import type { ActorEntry, ActorSetup } from '../../../test/trials/actors/ledger.ts';
+import type { ActorProgram } from '../../../test/trials/actors/program.ts';
+import { type ActorFault, ActorRun, type Database, LOCKED_KEY } from '../../../test/trials/actors/run.ts';
 import { type PostgresHost, type PostgresServer, postgresProgram, startPostgres } from '../../helpers/postgres.ts';
 import { hostTestbedOf } from '../host-testbed.ts';
 import type { NamespaceTestbed } from '../namespace-testbed.ts';

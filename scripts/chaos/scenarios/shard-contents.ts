@@ -1,8 +1,8 @@
 // The program and the checker of the shard trials, on real processes.
-import type { HostFault } from '../../../src/lab/sim/chaos/shards/hosts.ts';
-import type { LedgerEntry, ShardSetup } from '../../../src/lab/sim/chaos/shards/ledger.ts';
-import type { ShardProgram } from '../../../src/lab/sim/chaos/shards/program.ts';
-import { ShardRun } from '../../../src/lab/sim/chaos/shards/run.ts';
+import type { HostFault } from '../../../test/trials/shards/hosts.ts';
+import type { LedgerEntry, ShardSetup } from '../../../test/trials/shards/ledger.ts';
+import type { ShardProgram } from '../../../test/trials/shards/program.ts';
+import { ShardRun } from '../../../test/trials/shards/run.ts';
 import { hostTestbedOf } from '../host-testbed.ts';
 import type { Scenario } from '../scenario.ts';
 

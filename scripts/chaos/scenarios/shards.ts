@@ -1,8 +1,8 @@
 // The story of `make shards`, with the engine in its own thread and a firewall for the partition.
 import assert from 'node:assert/strict';
 import { ENGINE_LINK_IDLE_MS } from '../../../src/core/driver/links/engine-calls.ts';
-import type { LedgerEntry } from '../../../src/lab/sim/chaos/shards/ledger.ts';
-import type { ShardProgram } from '../../../src/lab/sim/chaos/shards/program.ts';
+import type { LedgerEntry } from '../../../test/trials/shards/ledger.ts';
+import type { ShardProgram } from '../../../test/trials/shards/program.ts';
 import { HOSTS, playShards, SETUP } from '../../shards/play.ts';
 import { hostTestbedOf } from '../host-testbed.ts';
 import type { Scope } from '../member.ts';

@@ -6,11 +6,11 @@ import { atOnce } from '../../../src/core/util/sliced-task.ts';
 import { encodeCompound } from '../../../src/core/wire/compound.ts';
 import { EVIDENCE, STATUS } from '../../../src/core/wire/constants.ts';
 import { partition, Simulation } from '../../../src/lab/sim/index.ts';
-import { rejectAt, stopProxy } from '../../../src/lab/sim/network/middleboxes.ts';
 import { LONG, LONG_SWEEP } from '../../helpers/long.ts';
 import { deadBytes, suspectBytes } from '../../helpers/messages.ts';
 import { acquainted } from '../../helpers/simulations.ts';
 import { sweep } from '../../helpers/sweep.ts';
+import { rejectAt, stopProxy } from '../../trials/middleboxes.ts';
 
 const cluster = (count, options = {}) => acquainted(count, { seed: 5, history: 0, ...options }, 10_000);
 

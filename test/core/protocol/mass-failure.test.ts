@@ -5,11 +5,11 @@ import { sameEndpoint } from '../../../src/core/util/address.ts';
 import { encodeCompound } from '../../../src/core/wire/compound.ts';
 import { EVIDENCE } from '../../../src/core/wire/constants.ts';
 import { suspectFalsely } from '../../../src/lab/loadtest/false-suspicion.ts';
-import { runSplitTrial } from '../../../src/lab/sim/trial/split-trial.ts';
 import { LONG, LONG_SWEEP } from '../../helpers/long.ts';
 import { deadBytes } from '../../helpers/messages.ts';
 import { acquainted, sum } from '../../helpers/simulations.ts';
 import { seedsTo, sweep } from '../../helpers/sweep.ts';
+import { runSplitTrial } from '../../trials/split-trial.ts';
 
 const choose = (n, k) => (k > n ? 0n : k === 0 ? 1n : (choose(n - 1, k - 1) * BigInt(n)) / BigInt(k));
 

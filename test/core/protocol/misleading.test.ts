@@ -3,8 +3,8 @@
 import { expect, it } from 'vitest';
 import { STATUS } from '../../../src/core/wire/constants.ts';
 import { partition, Simulation } from '../../../src/lab/sim/index.ts';
-import { runDetectorTrial } from '../../../src/lab/sim/trial/detector-trial.ts';
 import { acquainted } from '../../helpers/simulations.ts';
+import { runDetectorTrial } from '../../trials/detector-trial.ts';
 
 function eventsOf(sim, type) {
   const seen = [];

@@ -2,17 +2,17 @@
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { Prng } from '../../../src/core/util/prng.ts';
 import { actors, CallRefused } from '../../../src/extensions/actors/index.ts';
-import { checkAlarms } from '../../../src/lab/sim/chaos/actors/check-alarms.ts';
-import { checkActorLedger } from '../../../src/lab/sim/chaos/actors/check-ledger.ts';
-import { OPENING_CENTS } from '../../../src/lab/sim/chaos/actors/ledger.ts';
-import { ActorProgram } from '../../../src/lab/sim/chaos/actors/program.ts';
-import { ActorRun } from '../../../src/lab/sim/chaos/actors/run.ts';
-import { SimulatedDatabase } from '../../../src/lab/sim/chaos/actors/simulated-database.ts';
-import { SimulatedHostTestbed } from '../../../src/lab/sim/chaos/shards/simulated-testbed.ts';
 import { Simulation } from '../../../src/lab/sim/simulation.ts';
-import { runActorTrial } from '../../../src/lab/sim/trial/actor-trial.ts';
 import { LONG, LONG_SWEEP } from '../../helpers/long.ts';
 import { seedsTo, sweep } from '../../helpers/sweep.ts';
+import { runActorTrial } from '../../trials/actor-trial.ts';
+import { checkAlarms } from '../../trials/actors/check-alarms.ts';
+import { checkActorLedger } from '../../trials/actors/check-ledger.ts';
+import { OPENING_CENTS } from '../../trials/actors/ledger.ts';
+import { ActorProgram } from '../../trials/actors/program.ts';
+import { ActorRun } from '../../trials/actors/run.ts';
+import { SimulatedDatabase } from '../../trials/actors/simulated-database.ts';
+import { SimulatedHostTestbed } from '../../trials/shards/simulated-testbed.ts';
 
 // Guarantees actor-8 and actor-9
 test.each([...seedsTo(sweep(2, 16)), 384])(

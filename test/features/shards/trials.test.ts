@@ -1,9 +1,9 @@
 // `make sim-swarm SEEDS=2000 ARGS=--shards` runs the long sweep.
 import { expect, test } from 'vitest';
-import { checkLedger } from '../../../src/lab/sim/chaos/shards/check-ledger.ts';
-import type { LedgerEntry } from '../../../src/lab/sim/chaos/shards/ledger.ts';
-import { runShardTrial } from '../../../src/lab/sim/trial/shard-trial.ts';
 import { SWEEP, seedsTo, sweep } from '../../helpers/sweep.ts';
+import { runShardTrial } from '../../trials/shard-trial.ts';
+import { checkLedger } from '../../trials/shards/check-ledger.ts';
+import type { LedgerEntry } from '../../trials/shards/ledger.ts';
 
 // Guarantee shard-6
 test.each(seedsTo(sweep(2, 16)))('no acknowledged write is lost without cause (seed %i)', SWEEP, async (seed) => {

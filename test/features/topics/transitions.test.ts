@@ -7,10 +7,10 @@ import { GapNotices } from '../../../src/features/topics/notices.ts';
 import { Publisher } from '../../../src/features/topics/publisher.ts';
 import { OUTLET, RemoteOutlet } from '../../../src/features/topics/remote-outlet.ts';
 import { SIGNAL } from '../../../src/features/topics/wire.ts';
-import { runMessageTrial } from '../../../src/lab/sim/trial/message-trial.ts';
 import { TestClock } from '../../agent/view/stubs.ts';
 import { LONG } from '../../helpers/long.ts';
 import { watchRows } from '../../helpers/untaken-rows.ts';
+import { runMessageTrial } from '../../trials/message-trial.ts';
 
 /** An outlet that owes its member a gap, and whose link has just opened. */
 function openOutlet() {

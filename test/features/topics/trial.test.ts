@@ -1,7 +1,7 @@
 // @module-tag long
 import { expect, it } from 'vitest';
-import { runMessageTrial } from '../../../src/lab/sim/trial/message-trial.ts';
 import { SWEEP, sweep } from '../../helpers/sweep.ts';
+import { runMessageTrial } from '../../trials/message-trial.ts';
 import { range } from './scene.ts';
 
 // Guarantee topic-1

@@ -4,10 +4,10 @@ import { describe, expect, it } from 'vitest';
 import { SETTLE_MS } from '../../../src/core/protocol/fast/ring-repair.ts';
 import { MESSAGE } from '../../../src/core/wire/constants.ts';
 import { decodeDigests, encodeDigests } from '../../../src/core/wire/digests.ts';
-import { runChangeTrial } from '../../../src/lab/sim/trial/change-trial.ts';
 import { acquainted, sum } from '../../helpers/simulations.ts';
 import { SWEEP, sweep } from '../../helpers/sweep.ts';
 import { zonedCluster } from '../../helpers/zones.ts';
+import { runChangeTrial } from '../../trials/change-trial.ts';
 
 it.each([
   { members: sweep(40, 200), zones: 0, loss: 0, hasGap: false },

@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest';
 import { Simulation } from '../../../src/lab/sim/index.ts';
-import { runOverloadTrial } from '../../../src/lab/sim/trial/overload-trial.ts';
 import { LONG, LONG_SWEEP } from '../../helpers/long.ts';
 import { seedsTo, sweep } from '../../helpers/sweep.ts';
+import { runOverloadTrial } from '../../trials/overload-trial.ts';
 
 function sharing(members: number, seed = 1) {
   const sim = new Simulation({ seed, history: 0 });

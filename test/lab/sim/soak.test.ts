@@ -1,8 +1,8 @@
 // @module-tag long
 import { expect, it } from 'vitest';
-import { Model } from '../../../src/lab/sim/soak/model.ts';
-import { runSoakTrial } from '../../../src/lab/sim/trial/soak-trial.ts';
 import { SWEEP, sweep } from '../../helpers/sweep.ts';
+import { Model } from '../../trials/soak/model.ts';
+import { runSoakTrial } from '../../trials/soak-trial.ts';
 
 const SEEDS = Array.from({ length: sweep(2, 12) }, (_, i) => i + 1);
 

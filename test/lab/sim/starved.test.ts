@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { runStarvedTrial } from '../../../src/lab/sim/trial/starved-trial.ts';
 import { LONG } from '../../helpers/long.ts';
+import { runStarvedTrial } from '../../trials/starved-trial.ts';
 
 it('a third of the members recover on a host with six times their idle CPU', LONG, async () => {
   const setting = { members: 24, starved: 8, zones: 1, joiners: 1 };

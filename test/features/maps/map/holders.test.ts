@@ -2,9 +2,9 @@
 import { expect, it } from 'vitest';
 import { encodeMixed, parseMixed } from '../../../../src/cluster/leaf/request.ts';
 import { bytesOf, concatBytes } from '../../../../src/core/util/bytes.ts';
-import { askCore, readThrough } from '../../../../src/lab/sim/soak/leaf-reader.ts';
 import { checkIdleAsync } from '../../../../src/lab/sim/trial/idle.ts';
 import { LONG } from '../../../helpers/long.ts';
+import { askCore, readThrough } from '../../../trials/soak/leaf-reader.ts';
 import { programs, range, text } from './simulated.ts';
 
 const read = async (cluster, map, key) => text(parseMixed(await cluster.requestMap({ do: 'get', map, key })).bytes);

@@ -1,5 +1,5 @@
-import type { SimNode } from '../node/sim-node.ts';
-import type { Network } from './network.ts';
+import type { Network } from '../../src/lab/sim/network/network.ts';
+import type { SimNode } from '../../src/lab/sim/node/sim-node.ts';
 
 /**
  * Stops the port proxy in front of a node (SimNode.isProxied) until the returned function is called. Its connections

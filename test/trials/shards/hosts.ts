@@ -1,4 +1,4 @@
-import { type NetworkFaults, splitOff } from '../testbed.ts';
+import { type NetworkFaults, splitOff } from '../../../src/lab/sim/chaos/testbed.ts';
 
 /** Once the injected faults are over, the shards must settle within this time, ms. */
 export const SHARDS_SETTLE_MS = 90_000;

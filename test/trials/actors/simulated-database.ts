@@ -1,6 +1,6 @@
-import type { Prng } from '../../../../core/util/prng.ts';
-import { memoryStore } from '../../../../extensions/actors/memory-store.ts';
-import { type AlarmStore, TIMEOUT_MS, unchanged } from '../../../../extensions/actors/store.ts';
+import type { Prng } from '../../../src/core/util/prng.ts';
+import { memoryStore } from '../../../src/extensions/actors/memory-store.ts';
+import { type AlarmStore, TIMEOUT_MS, unchanged } from '../../../src/extensions/actors/store.ts';
 import { type Database, type DatabaseFault, LOCKED_KEY } from './run.ts';
 
 /** How long a commit waits for a lock (the same as in postgresStore()), and how often it retries meanwhile, ms. */

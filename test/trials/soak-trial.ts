@@ -1,8 +1,8 @@
-import { Prng } from '../../../core/util/prng.ts';
-import { drawPlan } from '../soak/plan.ts';
-import { Soak } from '../soak/soak.ts';
-import { checkIdleAsync, relayMessages } from './idle.ts';
-import { stage, type TrialOptions, type TrialReport } from './play.ts';
+import { Prng } from '../../src/core/util/prng.ts';
+import { checkIdleAsync, relayMessages } from '../../src/lab/sim/trial/idle.ts';
+import { stage, type TrialOptions, type TrialReport } from '../../src/lab/sim/trial/play.ts';
+import { drawPlan } from './soak/plan.ts';
+import { Soak } from './soak/soak.ts';
 
 /** Runs a long, ordinary workload on maps and the registry, without packet loss. The seed determines the workload. */
 export async function runSoakTrial(seed: number, options: TrialOptions = {}): Promise<TrialReport> {

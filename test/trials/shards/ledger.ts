@@ -1,4 +1,4 @@
-import type { ShardLoss } from '../../../../features/shards/types.ts';
+import type { ShardLoss } from '../../../src/features/shards/types.ts';
 import type { HostEvent } from './hosts.ts';
 
 /** The events of a run, in order. They are recorded by its processes, and by the ShardRun that drives them. */

@@ -1,4 +1,4 @@
-import type { ActorStore, actors, CallRefused } from '../../../../extensions/actors/index.ts';
+import type { ActorStore, actors, CallRefused } from '../../../src/extensions/actors/index.ts';
 import type { HostEvent, ProgramPort } from '../shards/hosts.ts';
 
 /**

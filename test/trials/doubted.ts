@@ -1,6 +1,6 @@
-import { Fifo } from '../../../core/util/fifo.ts';
-import { STATUS } from '../../../core/wire/constants.ts';
-import type { Simulation } from '../simulation.ts';
+import { Fifo } from '../../src/core/util/fifo.ts';
+import { STATUS } from '../../src/core/wire/constants.ts';
+import type { Simulation } from '../../src/lab/sim/simulation.ts';
 
 /**
  * The most packets per second that all members together may send to one that is suspected or failed, averaged over

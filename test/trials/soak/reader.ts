@@ -1,6 +1,6 @@
-import type { ClusterMap } from '../../../cluster/api/maps/map.ts';
-import { textOf } from '../../../core/util/bytes.ts';
-import type { MapChange } from '../../../features/maps/replicated-map.ts';
+import type { ClusterMap } from '../../../src/cluster/api/maps/map.ts';
+import { textOf } from '../../../src/core/util/bytes.ts';
+import type { MapChange } from '../../../src/features/maps/replicated-map.ts';
 import type { Cells } from './model.ts';
 
 /** Each map in the test has one set, one register and one counter. All three have this name. */

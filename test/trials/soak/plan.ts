@@ -1,5 +1,5 @@
-import type { Prng } from '../../../core/util/prng.ts';
-import type { MapOptions } from '../../../features/maps/map-options.ts';
+import type { Prng } from '../../../src/core/util/prng.ts';
+import type { MapOptions } from '../../../src/features/maps/map-options.ts';
 
 /**
  * A soak test shortens the intervals of its maps, so that an 80 s run covers many of each: 80 rounds of tombstone

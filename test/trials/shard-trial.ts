@@ -1,11 +1,11 @@
-import { Prng } from '../../../core/util/prng.ts';
-import { describeFault, type HostFault, SHARDS_SETTLE_MS } from '../chaos/shards/hosts.ts';
-import type { LedgerEntry, ShardSetup } from '../chaos/shards/ledger.ts';
-import { ShardProgram } from '../chaos/shards/program.ts';
-import { ShardRun } from '../chaos/shards/run.ts';
-import { SimulatedHostTestbed } from '../chaos/shards/simulated-testbed.ts';
-import { checkIdleAsync, leaseMessages, relayMessages } from './idle.ts';
-import { stage, type TrialOptions, type TrialReport } from './play.ts';
+import { Prng } from '../../src/core/util/prng.ts';
+import { checkIdleAsync, leaseMessages, relayMessages } from '../../src/lab/sim/trial/idle.ts';
+import { stage, type TrialOptions, type TrialReport } from '../../src/lab/sim/trial/play.ts';
+import { describeFault, type HostFault, SHARDS_SETTLE_MS } from './shards/hosts.ts';
+import type { LedgerEntry, ShardSetup } from './shards/ledger.ts';
+import { ShardProgram } from './shards/program.ts';
+import { ShardRun } from './shards/run.ts';
+import { SimulatedHostTestbed } from './shards/simulated-testbed.ts';
 
 /** The maximum number of hosts that run at once. QUORUM is a majority of that number. */
 const HOSTS_MAX = 5;

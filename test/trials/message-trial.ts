@@ -1,10 +1,10 @@
-import { Prng } from '../../../core/util/prng.ts';
-import { Keyring } from '../../../core/wire/keyring.ts';
-import { MessageLedger } from '../messages/ledger.ts';
-import { LIMITS, MessageProgram } from '../messages/program.ts';
-import type { Simulation } from '../simulation.ts';
-import { checkIdleAsync, relayMessages } from './idle.ts';
-import { stage, type TrialOptions, type TrialReport } from './play.ts';
+import { Prng } from '../../src/core/util/prng.ts';
+import { Keyring } from '../../src/core/wire/keyring.ts';
+import type { Simulation } from '../../src/lab/sim/simulation.ts';
+import { checkIdleAsync, relayMessages } from '../../src/lab/sim/trial/idle.ts';
+import { stage, type TrialOptions, type TrialReport } from '../../src/lab/sim/trial/play.ts';
+import { MessageLedger } from './messages/ledger.ts';
+import { LIMITS, MessageProgram } from './messages/program.ts';
 
 const FAULTS = [
   'block',

@@ -1,6 +1,6 @@
-import type { ProtocolEvent } from '../../../core/protocol/base/types.ts';
-import type { SimNode } from '../node/sim-node.ts';
-import type { Checker, Simulation } from '../simulation.ts';
+import type { ProtocolEvent } from '../../src/core/protocol/base/types.ts';
+import type { SimNode } from '../../src/lab/sim/node/sim-node.ts';
+import type { Checker, Simulation } from '../../src/lab/sim/simulation.ts';
 
 /**
  * Checks the cases in which an observer declares a process dead although it is running. The observer must not claim

@@ -1,9 +1,9 @@
-import { defined, type Overrides } from '../../../core/util/options.ts';
-import { Prng } from '../../../core/util/prng.ts';
-import { coordinates } from '../../../features/layers/coordinates/coordinates.ts';
-import { PacketsToDoubted } from '../checkers/doubted.ts';
-import type { Simulation } from '../simulation.ts';
-import { stage, type TrialOptions, type TrialReport } from './play.ts';
+import { defined, type Overrides } from '../../src/core/util/options.ts';
+import { Prng } from '../../src/core/util/prng.ts';
+import { coordinates } from '../../src/features/layers/coordinates/coordinates.ts';
+import type { Simulation } from '../../src/lab/sim/simulation.ts';
+import { stage, type TrialOptions, type TrialReport } from '../../src/lab/sim/trial/play.ts';
+import { PacketsToDoubted } from './doubted.ts';
 
 const SETTLE_MS = 22_000;
 const IDLE_MS = 8000;

@@ -1,8 +1,8 @@
-import type { ClusterMap } from '../../../cluster/api/maps/map.ts';
-import type { Cluster } from '../../../cluster/cluster.ts';
-import type { Prng } from '../../../core/util/prng.ts';
-import type { SimNode } from '../node/sim-node.ts';
-import type { Simulation } from '../simulation.ts';
+import type { ClusterMap } from '../../../src/cluster/api/maps/map.ts';
+import type { Cluster } from '../../../src/cluster/cluster.ts';
+import type { Prng } from '../../../src/core/util/prng.ts';
+import type { SimNode } from '../../../src/lab/sim/node/sim-node.ts';
+import type { Simulation } from '../../../src/lab/sim/simulation.ts';
 import { LeafReader } from './leaf-reader.ts';
 import { Model, type Version } from './model.ts';
 import { COLLECTOR_MS, OWNER_TTL_MS, optionsOf, type SoakPlan } from './plan.ts';

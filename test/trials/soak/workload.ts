@@ -1,6 +1,6 @@
-import type { ClusterMap } from '../../../cluster/api/maps/map.ts';
-import { HearsayError } from '../../../core/util/errors.ts';
-import type { Prng } from '../../../core/util/prng.ts';
+import type { ClusterMap } from '../../../src/cluster/api/maps/map.ts';
+import { HearsayError } from '../../../src/core/util/errors.ts';
+import type { Prng } from '../../../src/core/util/prng.ts';
 import { Model } from './model.ts';
 import { LIMITS, type SoakPlan } from './plan.ts';
 import { CRDT } from './reader.ts';

@@ -1,7 +1,7 @@
-import { encodeMixed, type LeafRequest, parseMixed } from '../../../cluster/leaf/request.ts';
-import { textOf } from '../../../core/util/bytes.ts';
-import { FRAME } from '../../../features/layers/leaves/message.ts';
-import type { SimLeaf } from '../node/sim-leaf.ts';
+import { encodeMixed, type LeafRequest, parseMixed } from '../../../src/cluster/leaf/request.ts';
+import { textOf } from '../../../src/core/util/bytes.ts';
+import { FRAME } from '../../../src/features/layers/leaves/message.ts';
+import type { SimLeaf } from '../../../src/lab/sim/node/sim-leaf.ts';
 import type { Model } from './model.ts';
 
 /** The time limit of a request, ms. A Leaf has the same. */

@@ -1,10 +1,10 @@
-import type { Shards, Singleton } from '../../../../cluster/api/calls/shards.ts';
-import type { Cluster } from '../../../../cluster/cluster.ts';
-import { textOf } from '../../../../core/util/bytes.ts';
-import type { HearsayError } from '../../../../core/util/errors.ts';
-import { HASH_START, hashBytes } from '../../../../core/util/hash.ts';
-import { Prng } from '../../../../core/util/prng.ts';
-import { hashOf } from '../../../../core/util/rendezvous.ts';
+import type { Shards, Singleton } from '../../../src/cluster/api/calls/shards.ts';
+import type { Cluster } from '../../../src/cluster/cluster.ts';
+import { textOf } from '../../../src/core/util/bytes.ts';
+import type { HearsayError } from '../../../src/core/util/errors.ts';
+import { HASH_START, hashBytes } from '../../../src/core/util/hash.ts';
+import { Prng } from '../../../src/core/util/prng.ts';
+import { hashOf } from '../../../src/core/util/rendezvous.ts';
 import type { ProgramPort } from './hosts.ts';
 import type { LedgerEntry, ShardSetup } from './ledger.ts';
 

@@ -1,6 +1,6 @@
-import type { Cluster } from '../../../cluster/cluster.ts';
-import { silentLogger } from '../../../cluster/events/logger.ts';
-import type { Simulation } from '../simulation.ts';
+import type { Cluster } from '../../../src/cluster/cluster.ts';
+import { silentLogger } from '../../../src/cluster/events/logger.ts';
+import type { Simulation } from '../../../src/lab/sim/simulation.ts';
 import type { Listener, MessageLedger, Verb } from './ledger.ts';
 
 /** Queues that a few seconds of the trial's traffic fill. */

@@ -1,10 +1,10 @@
-import type { EngineStats } from '../../../core/protocol/base/stats.ts';
-import { asIs, defined, type Overrides, readOptions } from '../../../core/util/options.ts';
-import { Prng } from '../../../core/util/prng.ts';
-import { STATUS } from '../../../core/wire/constants.ts';
-import type { Simulation } from '../simulation.ts';
-import type { CpuBudget } from '../time/shared-cpu.ts';
-import { play, type TrialOptions, type TrialReport } from './play.ts';
+import type { EngineStats } from '../../src/core/protocol/base/stats.ts';
+import { asIs, defined, type Overrides, readOptions } from '../../src/core/util/options.ts';
+import { Prng } from '../../src/core/util/prng.ts';
+import { STATUS } from '../../src/core/wire/constants.ts';
+import type { Simulation } from '../../src/lab/sim/simulation.ts';
+import type { CpuBudget } from '../../src/lab/sim/time/shared-cpu.ts';
+import { play, type TrialOptions, type TrialReport } from '../../src/lab/sim/trial/play.ts';
 
 /** The CPU budget per member before and after the overload, as a multiple of CORES_PER_MEMBER. */
 const HEADROOM = 10;

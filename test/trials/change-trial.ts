@@ -1,11 +1,11 @@
-import type { Cluster } from '../../../cluster/cluster.ts';
-import { asIs, defined, type Overrides, readOptions } from '../../../core/util/options.ts';
-import { Prng } from '../../../core/util/prng.ts';
-import { MESSAGE } from '../../../core/wire/constants.ts';
-import { CRC_HEADER_BYTES } from '../../../core/wire/packet.ts';
-import type { Simulation } from '../simulation.ts';
-import { checkIdleAsync, relayMessages } from './idle.ts';
-import { stage, type TrialOptions, type TrialReport } from './play.ts';
+import type { Cluster } from '../../src/cluster/cluster.ts';
+import { asIs, defined, type Overrides, readOptions } from '../../src/core/util/options.ts';
+import { Prng } from '../../src/core/util/prng.ts';
+import { MESSAGE } from '../../src/core/wire/constants.ts';
+import { CRC_HEADER_BYTES } from '../../src/core/wire/packet.ts';
+import type { Simulation } from '../../src/lab/sim/simulation.ts';
+import { checkIdleAsync, relayMessages } from '../../src/lab/sim/trial/idle.ts';
+import { stage, type TrialOptions, type TrialReport } from '../../src/lab/sim/trial/play.ts';
 
 /** A cluster with default options, in which every member has a registry. */
 export interface ChangeSetting {

@@ -1,14 +1,14 @@
-import type { ProtocolEvent } from '../../../core/protocol/base/types.ts';
-import { PAUSE_ALLOWANCES_MS } from '../../../core/protocol/detector/timing.ts';
-import { JournalEntry, journalEnd } from '../../../core/protocol/table/journal.ts';
-import { asIs, defined, type Overrides, readOptions } from '../../../core/util/options.ts';
-import { Prng } from '../../../core/util/prng.ts';
-import { EVIDENCE } from '../../../core/wire/constants.ts';
-import { partition } from '../network/network.ts';
-import type { SimNode } from '../node/sim-node.ts';
-import type { Checker, Simulation } from '../simulation.ts';
-import type { CpuBudget } from '../time/shared-cpu.ts';
-import { play, type TrialOptions, type TrialReport } from './play.ts';
+import type { ProtocolEvent } from '../../src/core/protocol/base/types.ts';
+import { PAUSE_ALLOWANCES_MS } from '../../src/core/protocol/detector/timing.ts';
+import { JournalEntry, journalEnd } from '../../src/core/protocol/table/journal.ts';
+import { asIs, defined, type Overrides, readOptions } from '../../src/core/util/options.ts';
+import { Prng } from '../../src/core/util/prng.ts';
+import { EVIDENCE } from '../../src/core/wire/constants.ts';
+import { partition } from '../../src/lab/sim/network/network.ts';
+import type { SimNode } from '../../src/lab/sim/node/sim-node.ts';
+import type { Checker, Simulation } from '../../src/lab/sim/simulation.ts';
+import type { CpuBudget } from '../../src/lab/sim/time/shared-cpu.ts';
+import { play, type TrialOptions, type TrialReport } from '../../src/lab/sim/trial/play.ts';
 
 /** The shared CPU for each member, which is about five times its idle load. */
 const CORES_PER_MEMBER = 1 / 1000;

@@ -1,9 +1,9 @@
-import { asIs, defined, type Overrides, readOptions } from '../../../core/util/options.ts';
-import { Prng } from '../../../core/util/prng.ts';
-import { DeclarationChecker } from '../checkers/declarations.ts';
-import { rejectAt, stopProxy } from '../network/middleboxes.ts';
-import type { Simulation } from '../simulation.ts';
-import { play, type TrialOptions, type TrialReport } from './play.ts';
+import { asIs, defined, type Overrides, readOptions } from '../../src/core/util/options.ts';
+import { Prng } from '../../src/core/util/prng.ts';
+import type { Simulation } from '../../src/lab/sim/simulation.ts';
+import { play, type TrialOptions, type TrialReport } from '../../src/lab/sim/trial/play.ts';
+import { DeclarationChecker } from './declarations.ts';
+import { rejectAt, stopProxy } from './middleboxes.ts';
 
 /** Members 0 to 2 are the seeds, and are never stopped. */
 const SEEDS = 3;

@@ -1,7 +1,7 @@
-import type { Cluster } from '../../../../cluster/cluster.ts';
-import { silentLogger } from '../../../../cluster/events/logger.ts';
-import type { Simulation } from '../../simulation.ts';
-import type { NetworkFaults } from '../testbed.ts';
+import type { Cluster } from '../../../src/cluster/cluster.ts';
+import { silentLogger } from '../../../src/cluster/events/logger.ts';
+import type { NetworkFaults } from '../../../src/lab/sim/chaos/testbed.ts';
+import type { Simulation } from '../../../src/lab/sim/simulation.ts';
 import { type HostTestbed, type ProgramPort, type ResultOf, SHARDS_SETTLE_MS } from './hosts.ts';
 
 /** Runs hosts in a simulation. */

@@ -1,7 +1,7 @@
-import type { Cluster } from '../../../../cluster/cluster.ts';
-import type { HearsayError } from '../../../../core/util/errors.ts';
-import type { Prng } from '../../../../core/util/prng.ts';
-import type { Actors, AlarmContext, AlarmRun } from '../../../../extensions/actors/index.ts';
+import type { Cluster } from '../../../src/cluster/cluster.ts';
+import type { HearsayError } from '../../../src/core/util/errors.ts';
+import type { Prng } from '../../../src/core/util/prng.ts';
+import type { Actors, AlarmContext, AlarmRun } from '../../../src/extensions/actors/index.ts';
 import type { ActorProgramPort, ActorSetup, Reminder } from './ledger.ts';
 
 const KEYS = Array.from({ length: 24 }, (_, i) => `reminder-${i}`);

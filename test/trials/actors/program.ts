@@ -1,10 +1,10 @@
-import type { Shards } from '../../../../cluster/api/calls/shards.ts';
-import type { Cluster } from '../../../../cluster/cluster.ts';
-import { errorMessage } from '../../../../core/util/error-message.ts';
-import type { HearsayError } from '../../../../core/util/errors.ts';
-import { Prng } from '../../../../core/util/prng.ts';
-import { hashOf } from '../../../../core/util/rendezvous.ts';
-import type { Actors } from '../../../../extensions/actors/index.ts';
+import type { Shards } from '../../../src/cluster/api/calls/shards.ts';
+import type { Cluster } from '../../../src/cluster/cluster.ts';
+import { errorMessage } from '../../../src/core/util/error-message.ts';
+import type { HearsayError } from '../../../src/core/util/errors.ts';
+import { Prng } from '../../../src/core/util/prng.ts';
+import { hashOf } from '../../../src/core/util/rendezvous.ts';
+import type { Actors } from '../../../src/extensions/actors/index.ts';
 import {
   type Account,
   type ActorProgramPort,

@@ -1,13 +1,13 @@
-import { Prng } from '../../../core/util/prng.ts';
-import { actors, CallRefused } from '../../../extensions/actors/index.ts';
-import type { ActorEntry, ActorSetup } from '../chaos/actors/ledger.ts';
-import { ActorProgram } from '../chaos/actors/program.ts';
-import { type ActorFault, ActorRun } from '../chaos/actors/run.ts';
-import { SimulatedDatabase } from '../chaos/actors/simulated-database.ts';
-import { describeFault, SHARDS_SETTLE_MS } from '../chaos/shards/hosts.ts';
-import { SimulatedHostTestbed } from '../chaos/shards/simulated-testbed.ts';
-import { checkIdleAsync, leaseMessages } from './idle.ts';
-import { stage, type TrialOptions, type TrialReport } from './play.ts';
+import { Prng } from '../../src/core/util/prng.ts';
+import { actors, CallRefused } from '../../src/extensions/actors/index.ts';
+import { checkIdleAsync, leaseMessages } from '../../src/lab/sim/trial/idle.ts';
+import { stage, type TrialOptions, type TrialReport } from '../../src/lab/sim/trial/play.ts';
+import type { ActorEntry, ActorSetup } from './actors/ledger.ts';
+import { ActorProgram } from './actors/program.ts';
+import { type ActorFault, ActorRun } from './actors/run.ts';
+import { SimulatedDatabase } from './actors/simulated-database.ts';
+import { describeFault, SHARDS_SETTLE_MS } from './shards/hosts.ts';
+import { SimulatedHostTestbed } from './shards/simulated-testbed.ts';
 
 /** At most HOSTS_MAX hosts run at the same time. QUORUM is a majority of that number. */
 const HOSTS_MAX = 5;
