@@ -10,6 +10,7 @@ const TESTED_IN: readonly (readonly [RegExp, string])[] = [
   [/^src\/core\/protocol\//, 'core/scenarios'],
   [/^src\/index\.ts$|^Makefile$|^scripts\/release\//, 'released'],
   [/^scripts\/(checks|search)\//, 'checks'],
+  [/^test\/trials\//, 'lab/sim'],
   [/^bench\//, 'lab/bench'],
   [/\.md$|^docs\/|^examples\//, 'house'],
 ];
@@ -28,5 +29,7 @@ export function testsOf(files: readonly string[]): string[] {
     const others = TESTED_IN.filter(([pattern]) => pattern.test(file)).map(([, folder]) => folder);
     return [...namesake, ...others].map((folder) => `test/${folder}/`);
   });
-  return [...new Set(tests)].filter((path) => existsSync(path) && !/^test\/(interop|helpers|vectors)\//.test(path));
+  return [...new Set(tests)].filter(
+    (path) => existsSync(path) && !/^test\/(interop|helpers|trials|vectors)\//.test(path),
+  );
 }

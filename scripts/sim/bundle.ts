@@ -7,7 +7,7 @@ const root = new URL('../../', import.meta.url);
 /** All kinds of trial in one file, for the threads of a swarm or a search. */
 export const BUNDLE = new URL('out/trials/all.mjs', root);
 
-/** With its constants inlined as in the package, the engine runs a quarter faster than from the sources. */
+/** With its constants inlined as in the package, a trial takes about a quarter less CPU time than from the sources. */
 export async function bundleTrials(): Promise<string> {
   const outfile = fileURLToPath(BUNDLE);
   await build({

@@ -122,19 +122,7 @@ const ROOMS: Readonly<Record<string, Allowed>> = {
   'socket-io': { rooms: ['util', 'root'], modules: ['node:crypto', 'socket.io-adapter'] },
   // A simulated node has the Cluster of production, with a simulated clock and network.
   sim: {
-    rooms: [
-      ...ALL_KERNELS,
-      'wire',
-      ...ENGINE,
-      'layers',
-      'leaf',
-      'maps',
-      'shards',
-      'driver',
-      ...IO_PORTS,
-      'cluster',
-      'actors',
-    ],
+    rooms: [...ALL_KERNELS, 'wire', ...ENGINE, 'layers', 'leaf', 'maps', 'driver', ...IO_PORTS, 'cluster'],
     modules: [],
   },
   loadtest: {
