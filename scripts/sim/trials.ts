@@ -7,18 +7,18 @@ import { pathToFileURL } from 'node:url';
 import { parseArgs } from 'node:util';
 import { build, type Plugin } from 'esbuild';
 import type { TRIALS } from '../../test/trials/index.ts';
-import { ROOT } from '../release/build.ts';
+import { LAST_RELEASE, ROOT } from '../release/build.ts';
 
 type Trials = typeof TRIALS;
 
 export interface Sweep {
-  /** The folder with the sources of the commit that was named. */
+  /** The folder with the sources of the commit that was named, or else of the last release. */
   readonly base: string;
   readonly seeds: readonly number[];
   readonly kinds: readonly string[] | undefined;
 }
 
-/** Reads `COMMIT [--seeds 200] [--from 1] [--only kind,kind]`. Exits with 2 when that is wrong. */
+/** Reads `[COMMIT] [--seeds 200] [--from 1] [--only kind,kind]`. Exits with 2 when that is wrong. */
 export function readSweep(): Sweep {
   const { values, positionals } = parseArgs({
     allowPositionals: true,
@@ -32,7 +32,7 @@ export function readSweep(): Sweep {
   if (![count, from].every((value) => Number.isInteger(value) && value > 0))
     stop('--seeds, --from: expected whole numbers from 1');
   const seeds = Array.from({ length: count }, (_, i) => from + i);
-  return { base: sourcesOf(positionals[0] ?? ''), seeds, kinds: values.only?.split(',') };
+  return { base: sourcesOf(positionals[0] || LAST_RELEASE), seeds, kinds: values.only?.split(',') };
 }
 
 /** The selected kinds. */
