@@ -73,14 +73,14 @@ function ci(): Check[] {
   const prepared = { after: 'compile' };
   return [
     row('test', 'busy', 20),
-    row('install', 'busy', 20, make('interop', `--prepare ${except(compiled)}`)),
+    row('install', 'busy', 20, `${onNode(24, 'true')}; ${make('interop', `--prepare ${except(compiled)}`)}`),
 
     row('compile', 'computes', 40, make('interop', `--prepare ${compiled}`)),
     // Node 24 needs a fifth less CPU time for these than Node 20.
     row('test-long-pure', 'computes', 50, onNode(24, make('test-pure TAGS=long'))),
-    row('compare', 'computes', 40, withHistory(make('compare', '--short')), prepared),
+    row('compare', 'computes', 40, withHistory(onNode(24, make('compare', '--short'))), prepared),
     row('sanitizers-build', 'computes', 30, rig('sanitizers', '--build')),
-    row('smoke', 'computes', 30, rig('smoke')),
+    row('smoke', 'computes', 30, onNode(24, rig('smoke'))),
     row('diagrams', 'computes', 30),
     row('reference', 'computes', 30, make('reference', '--check')),
     // Benchmarks that no tier runs would break unnoticed.
@@ -147,6 +147,7 @@ function release(): Check[] {
 
     // These suites share installations, so they run in turn.
     ...[...RELEASE_SUITES, 'flags', 'restarts', 'shutdown'].map((name) => suite(name, 'timed', tests)),
+    row('interop-sweeps', 'timed', 30, `HEARSAY_SWEEPS=1 ${make('interop', 'node-tools postgres')}`, tests),
     row('tiny-discovery-speed', 'timed', 20, tiny('discovery-speed'), product),
     row('platforms', 'timed', 45, rig('platforms'), tests),
     row('test-arm', 'timed', 20, rig('test-arm'), tests),

@@ -21,6 +21,9 @@ const ENDS = [
   ['falls silent', false],
 ] as const;
 
+/** Each of these takes 10 to 50 s, and varies a case that always runs. */
+const itInSweeps = it.runIf(sweep(false, true));
+
 const names = (from: number, to: number): string[] => Array.from({ length: to - from }, (_, i) => `n${from + i}`);
 
 const RING = names(0, MEMBERS).sort((a, b) => ringPosition(Buffer.from(a)) - ringPosition(Buffer.from(b)));
@@ -83,7 +86,7 @@ async function inMassStart(seed: number) {
 }
 
 describe.for(SEEDS)('a mass start (seed %i)', SWEEP, (seed) => {
-  it('ends with all listing all when members start in turn', async () => {
+  itInSweeps('ends with all listing all when members start in turn', async () => {
     const leaders = watchLeaders();
     const fleet = new Fleet({ seed, members: 280, zones: 0, cores: 2 * SCARCE_CORES });
     await fleet.startInTurn(16);
@@ -92,7 +95,7 @@ describe.for(SEEDS)('a mass start (seed %i)', SWEEP, (seed) => {
     expect(fleet.falseDeaths).toEqual([]);
   });
 
-  it('ends with all listing all when a tenth of the packets are lost', async () => {
+  itInSweeps('ends with all listing all when a tenth of the packets are lost', async () => {
     const leaders = watchLeaders();
     const fleet = formed(seed);
     fleet.sim.network.options.loss = 0.1;
@@ -139,7 +142,7 @@ describe.for(SEEDS)('a mass start (seed %i)', SWEEP, (seed) => {
     },
   );
 
-  it('on a throttled machine that loses packets, a deregistration arrives within 1.5 s', async () => {
+  itInSweeps('on a throttled machine that loses packets, a deregistration arrives within 1.5 s', async () => {
     const fleet = formed(seed);
     const { sim } = fleet;
     const writers = names(0, 4);
@@ -184,7 +187,7 @@ describe.for(SEEDS)('a mass start (seed %i)', SWEEP, (seed) => {
     await untilDead(fleet, 'n7');
   });
 
-  it('after the overload, detects as fast as otherwise that a newcomer falls silent', async () => {
+  itInSweeps('after the overload, detects as fast as otherwise that a newcomer falls silent', async () => {
     const untilUnlisted = async (isEnded: boolean): Promise<number> => {
       const { fleet, sim } = await inMassStart(seed);
       if (isEnded) vi.spyOn(MassStart.prototype, 'isUnderWay', 'get').mockReturnValue(false);
@@ -197,42 +200,48 @@ describe.for(SEEDS)('a mass start (seed %i)', SWEEP, (seed) => {
     expect(batchedMs).toBeLessThan(plainMs + 1000);
   });
 
-  it.for(ENDS)('under overload, detects as fast as without batches that a member %s', async ([, closeSockets]) => {
-    const untilAllKnow = async (): Promise<number> => {
-      const fleet = formed(seed);
-      const { sim } = fleet;
-      fleet.shareCpu();
-      await fleet.register();
-      await sim.runAsync(1500);
-      fleet.crash('n7', closeSockets);
-      const tookMs = await untilDead(fleet, 'n7');
-      expect(fleet.falseDeaths).toEqual([]);
-      return tookMs;
-    };
-    const leaders = watchLeaders();
-    const batchedMs = await untilAllKnow();
-    expect(leaders.count()).toBeGreaterThan(0);
-    vi.spyOn(MassStart.prototype, 'note').mockImplementation(() => {});
-    const plainMs = await untilAllKnow();
-    expect(batchedMs).toBeLessThan(1.25 * plainMs);
-  });
+  itInSweeps.for(ENDS)(
+    'under overload, detects as fast as without batches that a member %s',
+    async ([, closeSockets]) => {
+      const untilAllKnow = async (): Promise<number> => {
+        const fleet = formed(seed);
+        const { sim } = fleet;
+        fleet.shareCpu();
+        await fleet.register();
+        await sim.runAsync(1500);
+        fleet.crash('n7', closeSockets);
+        const tookMs = await untilDead(fleet, 'n7');
+        expect(fleet.falseDeaths).toEqual([]);
+        return tookMs;
+      };
+      const leaders = watchLeaders();
+      const batchedMs = await untilAllKnow();
+      expect(leaders.count()).toBeGreaterThan(0);
+      vi.spyOn(MassStart.prototype, 'note').mockImplementation(() => {});
+      const plainMs = await untilAllKnow();
+      expect(batchedMs).toBeLessThan(1.25 * plainMs);
+    },
+  );
 
-  it.for(ENDS)('leaves nobody listing a member that %s while its join is held', async ([, closeSockets]) => {
-    const { fleet, sim, leaders } = await inMassStart(seed);
-    const { name } = fleet.join(1000);
-    await sim.untilAsync(() => leaders.holdsUpdateOf(name), 1000);
-    const listing = (): string[] =>
-      sim.up.flatMap((node) => (node.engine.member(name)?.status <= STATUS.suspect ? [node.name] : []));
-    expect(listing()).toContain('n0');
-    expect(listing().length).toBeLessThan(MEMBERS / 2);
-    fleet.crash(name, closeSockets);
-    await fleet.register(names(200, MEMBERS));
-    await sim.runAsync(10_000);
-    expect(listing()).toEqual([]);
-    await sim.runAsync(10_000);
-    expect(listing()).toEqual([]);
-    expect(fleet.falseDeaths).toEqual([]);
-  });
+  it.for(sweep(ENDS.slice(1), ENDS))(
+    'leaves nobody listing a member that %s while its join is held',
+    async ([, closeSockets]) => {
+      const { fleet, sim, leaders } = await inMassStart(seed);
+      const { name } = fleet.join(1000);
+      await sim.untilAsync(() => leaders.holdsUpdateOf(name), 1000);
+      const listing = (): string[] =>
+        sim.up.flatMap((node) => (node.engine.member(name)?.status <= STATUS.suspect ? [node.name] : []));
+      expect(listing()).toContain('n0');
+      expect(listing().length).toBeLessThan(MEMBERS / 2);
+      fleet.crash(name, closeSockets);
+      await fleet.register(names(200, MEMBERS));
+      await sim.runAsync(10_000);
+      expect(listing()).toEqual([]);
+      await sim.runAsync(10_000);
+      expect(listing()).toEqual([]);
+      expect(fleet.falseDeaths).toEqual([]);
+    },
+  );
 });
 
 it('without overload, nothing is held when all register at once', async () => {
