@@ -95,12 +95,17 @@ const slowLoop = (iterator: string, arrived: string) => `
   const map = cluster.map('m');
   const loop = ${iterator};
   let count = 0;
-  await new Promise((resolve) => (${arrived} ++count === 3000 && resolve()), log('ready')));
+  const textOf = ({ key, data }) => key ?? (data && Buffer.from(data).toString());
+  // The keys of a map can arrive in any order.
+  const last = await new Promise((resolve) => {
+    ${arrived}, (entry) => ++count === 3000 && resolve(textOf(entry)));
+    log('ready');
+  });
   let got = 0;
   for await (const entry of loop) {
-    const text = entry.key ?? (entry.message && Buffer.from(entry.message.data).toString());
+    const text = textOf(entry.message ?? entry);
     if (text) got++;
-    if (text === '2999') break;
+    if (text === last) break;
   }
   log('got', got, 'dropped', loop.dropped > 0);
   await cluster.stop();`;
@@ -112,8 +117,8 @@ it.each([
   const a = await startNode('a', { profile: 'fast' });
   const seeds = [a.self.address];
   const programs = [
-    runMember({ name: 'b', seeds }, slowLoop(`map.subscribe(${options})`, `map.on('change', () =>`)),
-    runMember({ name: 'c', seeds }, slowLoop(`cluster.events(${options})`, `cluster.on('message', () =>`)),
+    runMember({ name: 'b', seeds }, slowLoop(`map.subscribe(${options})`, `map.on('change'`)),
+    runMember({ name: 'c', seeds }, slowLoop(`cluster.events(${options})`, `cluster.on('message'`)),
   ];
   await Promise.all(programs.map((program) => program.until('ready')));
   await untilMembers(a, (members) => members.length === 3);
