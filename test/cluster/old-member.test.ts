@@ -1,5 +1,9 @@
 // A member whose release is not supported. The simulator imitates it with a node that has maps, but none of our layers.
-import { expect, it } from 'vitest';
+import { expect, it, vi } from 'vitest';
+import { PeerLinks } from '../../src/core/driver/links/peer-links.ts';
+import { GossipEngine } from '../../src/core/protocol/engine.ts';
+import { MESSAGING_BIT } from '../../src/core/wire/constants.ts';
+import { LINK } from '../../src/core/wire/link.ts';
 import { OWN_LAYERS } from '../../src/features/layers/index.ts';
 import { Simulation } from '../../src/lab/sim/index.ts';
 
@@ -49,4 +53,16 @@ it('messages to an old member arrive or fail, and do not delay a leave', async (
   expect((await a.ask(['old0'], 'x', { timeoutMs: 1000 })).answers.size).toBe(0);
   await a.publish('t', 'x');
   await sim.untilAsync(a.leave(), 2000);
+});
+
+it('shards beside a host that knows only the first kind of link become ready', async () => {
+  const { sharedLayers } = GossipEngine.prototype;
+  vi.spyOn(GossipEngine.prototype, 'sharedLayers').mockImplementation(function (name) {
+    return sharedLayers.call(this, name) & ~MESSAGING_BIT;
+  });
+  const accepted = vi.spyOn(PeerLinks.prototype, 'accept');
+  const { sim, a, b } = await withOldMembers();
+  const hosts = [a, b].map((host) => host.shards('s', { count: 4, gain() {}, answer: () => 'x' }));
+  await sim.untilAsync(Promise.all(hosts.map((shards) => shards.ready())), 10_000);
+  expect(new Set(accepted.mock.calls.map(([, hello]) => hello.kind))).toEqual(new Set([LINK.program]));
 });

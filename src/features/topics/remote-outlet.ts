@@ -38,7 +38,7 @@ export const OUTLET = new StateMachine('remote outlet', [
   ['ending', 'ended', 'unknown'],
   // The member is gone or takes no topics, or we stop.
   [ANY, 'close', 'none'],
-  // This comes from a link, but a warning may precede them, and the program's logger may then close the outlet.
+  // This comes from a link, but a warning may precede it, and the program's logger may then close the outlet.
   [ANY, 'break', 'unknown'],
 ]);
 

@@ -243,8 +243,11 @@ export class Simulation {
     return node.cluster;
   }
 
-  /** Adds a checker. */
+  /** Adds a checker. Throws ERR_ARGUMENT_INVALID if it has no method that the simulation calls. */
   check(...checkers: Checker[]): this {
+    const idle = checkers.find(({ event, packet, afterRun }) => !(event ?? packet ?? afterRun));
+    if (idle)
+      throw new HearsayError('ERR_ARGUMENT_INVALID', `checker ${idle.name}: expected event(), packet() or afterRun()`);
     this.#checkers.push(...checkers);
     this.#eventCheckers.push(
       ...checkers.filter((checker): checker is Watching<'event'> => checker.event !== undefined),

@@ -257,3 +257,10 @@ it('sim.map() may be called in a condition', () => {
   sim.map('n0', 'm').set('k', 'v');
   expect(sim.until(() => sim.map('n1', 'm').has('k'), 60_000)).toBeLessThan(15_000);
 });
+
+it('a checker that would never be called is refused', () => {
+  const sim = new Simulation({ seed: 1 });
+  expect(() => sim.check({ name: 'idle', settle() {} })).toThrow(
+    'checker idle: expected event(), packet() or afterRun()',
+  );
+});

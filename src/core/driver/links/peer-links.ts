@@ -3,6 +3,7 @@ import type { GossipEngine } from '../../protocol/engine.ts';
 import type { StreamConnection } from '../../transport/stream-connection.ts';
 import type { Address } from '../../util/address.ts';
 import { atOnce } from '../../util/sliced-task.ts';
+import { acceptsAllLinks } from '../../wire/capabilities.ts';
 import { LINKS_LAYER, REJECT, STATUS } from '../../wire/constants.ts';
 import { NONCE_BYTES, systemNonces } from '../../wire/crypto.ts';
 import { encodeHello, LINK, type LinkHello, type LinkKeys, type LinkKind } from '../../wire/link.ts';
@@ -114,7 +115,9 @@ export class PeerLinks {
       return;
     }
     const { address } = found;
-    const kind = isForRequests ? LINK.requests : this.#kind;
+    const wanted = isForRequests ? LINK.requests : this.#kind;
+    // A member without the bit would close a link of another kind, and its shards would wait for ever.
+    const kind = acceptsAllLinks(layers) ? wanted : LINK.program;
     this.#world.connect(address, this.#engine.config.tcpTimeoutMs, (outcome) => {
       if (outcome instanceof Error) fail(whyFailed(outcome));
       else if (this.#connecting.delete(id)) this.#greet({ kind: 'opened', id, member, address }, kind, outcome);

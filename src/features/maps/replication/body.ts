@@ -24,8 +24,8 @@
  * a message is 0, length and name, and later ones are its number.
  *
  * The first byte of a message in an exchange names the strategy. If that byte is 0, a message compressed with brotli
- * (RFC 7932) follows instead. That form is sent only over streams, and only to members that announce EXT.packed. A
- * single short message is sent as a packet. All others are sent over streams, in batches of about 256 KiB.
+ * (RFC 7932) follows instead. That form is sent only over streams. A single short message is sent as a packet.
+ * All others are sent over streams, in batches of about 256 KiB.
  */
 export const BODY = {
   rumors: 1,

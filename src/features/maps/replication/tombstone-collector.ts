@@ -6,11 +6,17 @@ import { shortId } from '../reconcile/hashes.ts';
 import type { RangeSum } from '../reconcile/port.ts';
 import type { MapStore } from '../store/map-store.ts';
 import { KEY_SPACE, recordKey } from '../store/record.ts';
+import { TOLERANCE_MS } from './cluster-clock.ts';
 import { isReachable, type Peer } from './peers/peers.ts';
 
 const NO_GROUP = new Uint8Array(0);
 /** The longest wait for a member to confirm that it has a tombstone, as a multiple of `intervalMs`. */
 const GRACE_INTERVALS = 40;
+/**
+ * We delay collection for a failed member only while the number of tombstones is at most this share of
+ * `limits.records`. Our delay stops all members from collecting, so a busy map would grow everywhere after each crash.
+ */
+const AWAITED_SHARE = 0.1;
 /**
  * How long the tombstone of an expired value is still kept after collection (see DormantTombstones), as a multiple of
  * `intervalMs`. It is never kept longer than `retentionMs`.
@@ -53,7 +59,8 @@ interface Horizon {
  * version that was deleted as well, until it learns of that deletion too.
  *
  * No tombstone is kept beyond that grace period, even if the sums never match. That can happen when deleted keys are
- * constantly written again, or when clocks are far apart. The limit keeps the map bounded in these cases too.
+ * constantly written again, or when clocks are far apart. The limit keeps the map
+ * bounded in these cases too.
  *
  * Some nodes, chosen by the key (`sites`), keep a copy of the tombstone for `retentionMs`. After that, a node
  * that comes back with an old version can restore it, if it meets no member that covers the version. This is
@@ -109,8 +116,11 @@ export class TombstoneCollector {
     for (const [name, { atMs }] of this.#failed) if (nowMs - atMs > graceMs) this.#failed.delete(name);
     // Delay collection until the failed members return or their grace period ends. We do so by not publishing our
     // checksum, without which no other member collects either.
-    if (this.#failed.size > 0) return;
-    const untilMs = Math.floor((wallMs - settleMs) / intervalMs) * intervalMs;
+    if (this.#failed.size > 0 && tombstones.size <= AWAITED_SHARE * store.limits.records) return;
+    // A failed member's clock may be behind ours, and it would take a collected value for expired before its time.
+    const mayBeEarly = this.#failed.size > 0 && tombstones.hasExpiredSince(wallMs - TOLERANCE_MS);
+    const keptMs = mayBeEarly ? Math.max(settleMs, TOLERANCE_MS) : settleMs;
+    const untilMs = Math.floor((wallMs - keptMs) / intervalMs) * intervalMs;
     const sum = tombstones.sum(untilMs);
     if (sum.count === 0 && !this.#othersWait(untilMs)) return;
     this.#publish({ untilMs, sum });

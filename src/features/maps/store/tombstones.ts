@@ -58,6 +58,13 @@ export class Tombstones {
     return sum;
   }
 
+  /** True when a value has expired after `sinceMs`. */
+  hasExpiredSince(sinceMs: number): boolean {
+    for (const [slot, endMs] of this.#ended)
+      if (endMs > sinceMs && expiryOf(this.#store.table.read(slot).value) > 0) return true;
+    return false;
+  }
+
   /** Collects all tombstones whose deletion or expiry is not later than `untilMs`. */
   collectUntil(untilMs: number): void {
     for (const [slot, endMs] of this.#ended) {
