@@ -26,6 +26,7 @@ import { TOPICS } from './scenarios/topics.ts';
 interface Options {
   readonly only?: readonly Scenario[];
   readonly random?: number;
+  readonly short?: true;
   readonly seed: number;
   readonly jobs: number;
   readonly package?: string;
@@ -46,6 +47,8 @@ const FIXED: readonly Scenario[] = [
 ];
 const NAMED = [...FIXED, RACKS_APART, SHORT_OUTAGES];
 const RANDOM_DEFAULT = 2;
+/** It runs alone for a minute, and the suite `postgres` has its main case. */
+const NOT_SHORT = 'actors-standby';
 /** Only ends a scenario that hangs, ms. */
 const SCENARIO_MS_MAX = 15 * 60_000;
 const HISTORIES = 'out/chaos';
@@ -89,15 +92,17 @@ async function play(scenario: Scenario, project: string, seed: number, interrupt
 }
 
 async function main(options: Options): Promise<number> {
-  const { only, random, seed, jobs } = options;
+  const { only, random, short, seed, jobs } = options;
   const obstacle = whyNoNamespaces();
   if (obstacle) {
     console.error(`make chaos cannot run here: ${obstacle}.`);
     return 2;
   }
   const isDefault = only === undefined && random === undefined;
-  const drawn = Array.from({ length: isDefault ? RANDOM_DEFAULT : (random ?? 0) }, (_, i) => randomScenario(seed + i));
-  const scenarios = [...drawn, ...(isDefault ? FIXED : (only ?? []))];
+  const count = short ? 1 : isDefault ? RANDOM_DEFAULT : (random ?? 0);
+  const drawn = Array.from({ length: count }, (_, i) => randomScenario(seed + i));
+  const fixed = FIXED.filter(({ name }) => !short || name !== NOT_SHORT);
+  const scenarios = [...drawn, ...(isDefault ? fixed : (only ?? []))];
   const interrupt = new AbortController();
   for (const name of ['SIGINT', 'SIGTERM']) process.once(name, () => interrupt.abort(new Error('interrupted')));
   const scratch = mkdtempSync(join(tmpdir(), 'hearsay-chaos-'));
@@ -128,6 +133,9 @@ const command = new Command('make chaos')
   )
   .option('--only <names>', 'these fixed scenarios, separated by commas', scenariosNamed)
   .option('--random <count>', 'this many random schedules', integer(1, 10_000))
+  .addOption(
+    new Option('--short', `what CI runs: one random schedule, and no ${NOT_SHORT}`).conflicts(['only', 'random']),
+  )
   .option('--seed <number>', 'the seed of the workloads, and of the first random schedule', integer(0, 2 ** 31), 1)
   .option('--jobs <count>', 'scenarios at a time', integer(1, 64), 5)
   .option('--package <file>', 'test this tarball instead of the checkout')

@@ -63,11 +63,11 @@ function commit(): Check[] {
 /** These suites take minutes, and depend on other projects more than on a change. */
 const RELEASE_SUITES = ['installs', 'tools', 'runtimes', 'ecosystem'];
 
-/** `.ci/run` */
+/** `.ci/run`. The costliest checks run on Node 24, which needs a fifth less CPU time than Node 20. */
 function ci(): Check[] {
   // Preparing these suites mostly compiles: the last release, and Go programs.
   const compiled = 'upgrade adapters consul memberlist mixed sockaddr';
-  const longestFirst = ['postgres', 'upgrade', 'adapters', 'mixed', 'memberlist', 'serf', 'attack', 'consul'];
+  const longestFirst = ['postgres', 'upgrade', 'adapters', 'readme', 'mixed', 'serf', 'memberlist', 'attack', 'consul'];
   const heavy = ['dashboard', 'node-tools'];
   const except = (...suites: string[]): string => `--except ${[...RELEASE_SUITES, ...suites].join(' ')}`;
   const prepared = { after: 'compile' };
@@ -76,7 +76,6 @@ function ci(): Check[] {
     row('install', 'busy', 20, `${onNode(24, 'true')}; ${make('interop', `--prepare ${except(compiled)}`)}`),
 
     row('compile', 'computes', 40, make('interop', `--prepare ${compiled}`)),
-    // Node 24 needs a fifth less CPU time for these than Node 20.
     row('test-long-pure', 'computes', 50, onNode(24, make('test-pure TAGS=long'))),
     row('compare', 'computes', 40, withHistory(onNode(24, make('compare', '--short'))), prepared),
     row('sanitizers-build', 'computes', 30, rig('sanitizers', '--build')),
@@ -88,14 +87,17 @@ function ci(): Check[] {
     row('tiny-founding', 'computes', 30, bench('founding', '--members 12')),
     row('tiny-maps', 'computes', 30, tiny('maps')),
 
-    row('chaos', 'timed', 30),
+    row('chaos', 'timed', 30, onNode(24, make('chaos', '--short'))),
     ...['gossip', 'membership', 'anti-entropy', 'services', 'datacenters'].map((name) => row(name, 'timed', 10)),
     row('interop-others', 'waits', 30, make('interop', except(...longestFirst, ...heavy)), prepared),
-    ...longestFirst.map((name) => suite(name, 'waits', compiled.includes(name) ? prepared : {})),
+    ...longestFirst.map((name) =>
+      row(`interop-${name}`, 'waits', 30, onNode(24, make('interop', name)), compiled.includes(name) ? prepared : {}),
+    ),
 
-    row('test-long-system', 'busy', 30, make('test-system TAGS=long')),
+    row('test-long-system', 'busy', 30, onNode(24, make('test-system TAGS=long'))),
     row('sanitizers', 'busy', 20, rig('sanitizers')),
-    ...heavy.map((name) => suite(name, 'busy', { after: 'test-long-system' })),
+    suite('node-tools', 'busy'),
+    suite('dashboard', 'busy', { after: 'test-long-system' }),
     row('tiny-sockets', 'busy', 20, tiny('calls', 'socket-io', 'actors', 'alarms', 'many-maps')),
     row('tiny-map-speed', 'busy', 10, tiny('map-speed')),
     row('tiny-pubsub', 'busy', 10, bench('pubsub BENCH_SMOKE=1', '--processes 3 --bytes 100 --rounds 1')),
@@ -113,8 +115,9 @@ function release(): Check[] {
   const engine = {
     inputs: [...library.inputs, ':!src/extensions'],
   };
-  const onOtherNode = (major: number): string =>
-    `${onNode(major, make('-j2 test-pure test-system'))}; ${onNode(major, make('test-system TAGS=long'))}`;
+  // .ci/run has the short tests on the machine's Node, and the long ones on Node 24.
+  const onNodes = (short: number, long: number): string =>
+    `${onNode(short, make('-j2 test-pure test-system'))}; ${onNode(long, make('test-system TAGS=long'))}`;
   return [
     row('isolation', 'alone', 15, bench('isolation'), engine),
     row('racks-return-apart', 'alone', 15, make('chaos', '--only racks-return-apart'), engine),
@@ -126,9 +129,9 @@ function release(): Check[] {
       row(`loadtest-${name}`, 'alone', 15, make('loadtest', `--nodes 1000 --scenario ${name}`), engine),
     ),
 
-    row('node-22-js', 'busy', 60, `export HEARSAY_BACKEND=js; ${onOtherNode(22)}`, tests),
-    row('node-24', 'busy', 60, onOtherNode(24), { ...tests, after: 'node-22-js' }),
-    row('sweeps-system', 'busy', 60, rig('sweeps', '--project=!pure'), { ...tests, after: 'node-24' }),
+    row('node-22-js', 'busy', 60, `export HEARSAY_BACKEND=js; ${onNodes(22, 22)}`, tests),
+    row('node-24-20', 'busy', 60, onNodes(24, 20), { ...tests, after: 'node-22-js' }),
+    row('sweeps-system', 'busy', 60, rig('sweeps', '--project=!pure'), { ...tests, after: 'node-24-20' }),
 
     row('searched-seeds', 'computes', 5, make('search', '--counts')),
     row('sweeps-pure', 'computes', 120, rig('sweeps', '--project=pure'), tests),
@@ -147,7 +150,14 @@ function release(): Check[] {
 
     // These suites share installations, so they run in turn.
     ...[...RELEASE_SUITES, 'flags', 'restarts', 'shutdown'].map((name) => suite(name, 'timed', tests)),
-    row('interop-sweeps', 'timed', 30, `HEARSAY_SWEEPS=1 ${make('interop', 'node-tools postgres')}`, tests),
+    row(
+      'interop-sweeps',
+      'timed',
+      60,
+      `HEARSAY_SWEEPS=1 ${make('interop', 'node-tools postgres readme upgrade')}`,
+      tests,
+    ),
+    row('chaos', 'timed', 30, make('chaos'), product),
     row('tiny-discovery-speed', 'timed', 20, tiny('discovery-speed'), product),
     row('platforms', 'timed', 45, rig('platforms'), tests),
     row('test-arm', 'timed', 20, rig('test-arm'), tests),

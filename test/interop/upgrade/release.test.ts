@@ -7,6 +7,7 @@ import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
+import { sweep } from '../../helpers/sweep.ts';
 import { freePort, stopChild } from '../helpers/children.ts';
 import { RELEASE } from './last-release.ts';
 
@@ -174,8 +175,8 @@ class Agent {
   }
 }
 
-/** Starts six members of the last release, and restarts them one by one with this build, and then with theirs again. */
-async function roll(variables: Variables): Promise<void> {
+/** Starts six members with the first build, and restarts them one by one with each of the others. */
+async function roll([first, ...rounds]: readonly string[], variables: Variables): Promise<void> {
   const programs: Program[] = [];
   const agents: Agent[] = [];
   for (const name of ['p0', 'p1', 'p2', 'p3']) programs.push(new Program(name, await freePort()));
@@ -203,9 +204,9 @@ async function roll(variables: Variables): Promise<void> {
     await vi.waitUntil(() => history.writes >= goal, POLL);
   };
 
-  for (const [i, member] of all.entries()) await member.start(RELEASE, seedsOf(all.slice(0, i)), variables(RELEASE));
+  for (const [i, member] of all.entries()) await member.start(first, seedsOf(all.slice(0, i)), variables(first));
   await untilWhole();
-  for (const root of [PRESENT, RELEASE]) {
+  for (const root of rounds) {
     for (const member of all) {
       await member.leave();
       await member.start(root, seedsOf(all.filter((other) => other !== member)), variables(root));
@@ -237,12 +238,18 @@ async function roll(variables: Variables): Promise<void> {
 
 const KEY = Buffer.alloc(32, 7).toString('base64');
 
+const THERE_AND_BACK = [RELEASE, PRESENT, RELEASE];
+
 // Guarantee release-3
-it.each<[string, Variables]>([
-  ['a key', () => ({ GOSSIP_KEY: KEY, HEARSAY_KEYS: KEY })],
-  ["'none'", (root) => (root === PRESENT ? { HEARSAY_KEYS: 'none' } : {})],
+it.each<[string, string[], Variables]>([
+  ['an upgrade with a key', sweep([RELEASE, PRESENT], THERE_AND_BACK), () => ({ GOSSIP_KEY: KEY, HEARSAY_KEYS: KEY })],
+  [
+    "a rollback with 'none'",
+    sweep([PRESENT, RELEASE], THERE_AND_BACK),
+    (root) => (root === PRESENT ? { HEARSAY_KEYS: 'none' } : {}),
+  ],
 ])(
-  'an upgrade from the last release and back, under load, loses no member, write, instance or broadcast, with %s',
-  (_, variables) => roll(variables),
+  '%s loses no member, write, instance or broadcast under load',
+  (_, builds, variables) => roll(builds, variables),
   480_000,
 );

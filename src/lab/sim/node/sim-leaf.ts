@@ -34,6 +34,7 @@ export interface LeafOutside {
 export class SimLeaf {
   /** Name of the leaf. */
   readonly name: string;
+  /** Its address in the simulated network. */
   readonly address: Address;
   /** The leaf's protocol engine. */
   readonly engine: LeafEngine;
@@ -41,10 +42,15 @@ export class SimLeaf {
   readonly driver: Station['driver'] = this;
   /** @internal */
   readonly node = this;
+  /** What the network counts for it. */
   readonly traffic = {} as Station['traffic'];
+  /** False after it has crashed. */
   isUp = true;
+  /** Always 0: a simulated leaf does not restart. */
   readonly life = 0;
+  /** Always 0: a simulated leaf is never paused. */
   readonly pausedUntilMs = 0;
+  /** Always 0: its clock is never stepped. */
   readonly stepMs = 0;
   /** Texts of the messages that it received, in order. Replace `onEvent` to keep less. */
   readonly messages: string[] = [];

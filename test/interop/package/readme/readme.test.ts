@@ -8,6 +8,7 @@ import { pack } from '../../../../scripts/package/pack.ts';
 import { programsOf } from '../../../helpers/documents.ts';
 import { repoPath } from '../../../helpers/files.ts';
 import { suiteFolder } from '../../../helpers/folders.ts';
+import { sweep } from '../../../helpers/sweep.ts';
 import { stopChild } from '../../helpers/children.ts';
 import { installCommand, MANAGERS, newProject } from '../managers.ts';
 
@@ -39,7 +40,9 @@ async function install(manager: string, from: 'tarball' | 'git') {
   return project;
 }
 
-describe.each(MANAGERS)('%s', (manager) => {
+const NEWEST = ['npm 12', 'pnpm 12'];
+
+describe.each(sweep(NEWEST, MANAGERS))('%s', (manager) => {
   test.each(['tarball', 'git'] as const)("the README's command installs from %s", SLOW, async (from) => {
     const program = `const cluster = await require('hearsay').Cluster.start(); console.log(cluster.backend.name); await cluster.leave();`;
     const { stdout, stderr } = await (await install(manager, from)).sh(`node -e "(async () => { ${program} })()"`);
@@ -47,7 +50,7 @@ describe.each(MANAGERS)('%s', (manager) => {
   });
 });
 
-test.each(['npm 12', 'pnpm 12'])("%s: the README's programs run", SLOW, async (manager) => {
+test.each(sweep(['npm 12'], NEWEST))("%s: the README's programs run", SLOW, async (manager) => {
   const { folder, env, sh } = await install(manager, 'tarball');
   for (const [file, text] of Object.entries(PROGRAMS)) writeFileSync(join(folder, file), text);
   const started = new Set<string>();
