@@ -11,7 +11,7 @@ import { startChild, stopChild } from '../helpers/children.ts';
 
 const { Pool } = createRequire(`${process.env['INTEROP_POSTGRES']}/`)('pg');
 const LOADER = new URL('../../../scripts/typescript.mjs', import.meta.url).href;
-const HOST = fileURLToPath(new URL('actor-host.ts', import.meta.url));
+const HOST = fileURLToPath(new URL('../helpers/actor-host.ts', import.meta.url));
 const POLL = { timeout: 90_000, interval: 50 };
 const KEYS = Array.from({ length: 8 }, (_, i) => `k${i}`);
 
