@@ -11,7 +11,7 @@ import { readMap, writeMap } from './stored-map.ts';
 const commit = process.argv[2] ?? '';
 const build = /^[0-9a-f]{7,40}$/.test(commit) ? buildCommit(commit) : undefined;
 if (build === undefined) {
-  console.error(`COMMIT: expected the hash of a commit in this history, got ${JSON.stringify(commit)}`);
+  console.error(`ARGS: expected the hash of a commit in this history, got ${JSON.stringify(commit)}`);
   process.exit(2);
 }
 
