@@ -143,9 +143,9 @@ describe('the tombstones of deletions that a failed member has missed', () => {
     expect(await deleteSome()).toBe(0);
   });
 
-  it('are kept however much of the limit of records they take', async () => {
+  it('are not kept when they take more than a tenth of the records', async () => {
     const { sim, deleteSome } = await afterMissedDeletion({ records: 100 });
     sim.crash('n3');
-    expect(await deleteSome()).toBe(20);
+    expect(await deleteSome()).toBe(0);
   });
 });

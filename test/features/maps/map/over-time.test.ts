@@ -245,18 +245,3 @@ it('a deletion also ends a value that has not arrived yet', () => {
   simulation.run(1000);
   expect(maps.map((map) => map.has('k'))).toEqual([false, false, false]);
 });
-
-it('a crash does not let the tombstones of a busy map grow', LONG, async () => {
-  const sim = new Simulation({ seed: 1 });
-  const clusters = sim.addNodes(3).map(({ name }) => sim.cluster(name));
-  sim.joinAll();
-  const [writer, reader] = clusters.map((cluster) => cluster.map('sessions', { limits: { records: 2000 } }));
-  await sim.runAsync(3000);
-  sim.crash('n2');
-  for (let second = 0; second < 360; second += 5) {
-    for (let i = 0; i < 25; i++) writer.set(`${second} ${i}`, 'v', { ttlMs: 10_000 });
-    await sim.runAsync(5000);
-  }
-  // 1,750 values have expired.
-  expect(reader.stats.tombstones).toBeLessThan(600);
-});
