@@ -8,6 +8,8 @@ const LOADS = {
   alone: { slots: 1, leavesCpu: false },
   /** Takes whole cores, and has timeouts that a low priority could trip. */
   busy: { slots: 2, leavesCpu: false },
+  /** Like `busy`, but waits at times. */
+  bursty: { slots: 2, leavesCpu: true },
   /** Mostly waits, and holds detection times against limits. */
   timed: { slots: 1, leavesCpu: true },
   /** Mostly waits. */

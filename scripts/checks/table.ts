@@ -66,18 +66,20 @@ const RELEASE_SUITES = ['installs', 'tools', 'runtimes', 'ecosystem'];
 /** `.ci/run`. The costliest checks run on Node 24, which needs a fifth less CPU time than Node 20. */
 function ci(): Check[] {
   // Preparing these suites mostly compiles: the last release, and Go programs.
-  const compiled = 'upgrade adapters consul memberlist mixed sockaddr';
+  const compiled = 'upgrade adapters consul memberlist mixed';
   const longestFirst = ['postgres', 'upgrade', 'adapters', 'readme', 'mixed', 'serf', 'memberlist', 'attack', 'consul'];
   const heavy = ['dashboard', 'node-tools'];
   const except = (...suites: string[]): string => `--except ${[...RELEASE_SUITES, ...suites].join(' ')}`;
-  const prepared = { after: 'compile' };
+  const preparedFor = (name: string): Partial<Check> => ({ after: compiled.includes(name) ? 'compile' : 'install' });
   return [
     row('test', 'busy', 20),
-    row('install', 'busy', 20, `${onNode(24, 'true')}; ${make('interop', `--prepare ${except(compiled)}`)}`),
+    // What the checks need that start before `install` has ended.
+    row('install-first', 'busy', 20, `${onNode(24, 'true')}; ${make('interop', '--prepare postgres')}`),
 
+    row('install', 'computes', 40, make('interop', `--prepare ${except(compiled)}`)),
     row('compile', 'computes', 40, make('interop', `--prepare ${compiled}`)),
     row('test-long-pure', 'computes', 50, onNode(24, make('test-pure TAGS=long'))),
-    row('compare', 'computes', 40, withHistory(onNode(24, make('compare', '--short'))), prepared),
+    row('compare', 'computes', 40, withHistory(onNode(24, make('compare', '--short'))), preparedFor('upgrade')),
     row('sanitizers-build', 'computes', 30, rig('sanitizers', '--build')),
     row('smoke', 'computes', 30, onNode(24, rig('smoke'))),
     row('diagrams', 'computes', 30),
@@ -89,19 +91,19 @@ function ci(): Check[] {
 
     row('chaos', 'timed', 30, onNode(24, make('chaos', '--short'))),
     ...['gossip', 'membership', 'anti-entropy', 'services', 'datacenters'].map((name) => row(name, 'timed', 10)),
-    row('interop-others', 'waits', 30, make('interop', except(...longestFirst, ...heavy)), prepared),
+    row('interop-others', 'waits', 30, make('interop', except(...longestFirst, ...heavy)), preparedFor('others')),
     ...longestFirst.map((name) =>
-      row(`interop-${name}`, 'waits', 30, onNode(24, make('interop', name)), compiled.includes(name) ? prepared : {}),
+      row(`interop-${name}`, 'waits', 30, onNode(24, make('interop', name)), preparedFor(name)),
     ),
 
-    row('test-long-system', 'busy', 30, onNode(24, make('test-system TAGS=long'))),
-    row('sanitizers', 'busy', 20, rig('sanitizers')),
-    suite('node-tools', 'busy'),
-    suite('dashboard', 'busy', { after: 'test-long-system' }),
-    row('tiny-sockets', 'busy', 20, tiny('calls', 'socket-io', 'actors', 'alarms', 'many-maps')),
-    row('tiny-map-speed', 'busy', 10, tiny('map-speed')),
-    row('tiny-pubsub', 'busy', 10, bench('pubsub BENCH_SMOKE=1', '--processes 3 --bytes 100 --rounds 1')),
-    row('tiny-jobs', 'busy', 10, tiny('jobs'), { after: 'tiny-pubsub' }),
+    row('test-long-system', 'bursty', 30, onNode(24, make('test-system TAGS=long'))),
+    row('sanitizers', 'bursty', 20, rig('sanitizers')),
+    suite('node-tools', 'bursty'),
+    suite('dashboard', 'bursty', { after: 'test-long-system' }),
+    row('tiny-sockets', 'bursty', 20, tiny('calls', 'socket-io', 'actors', 'alarms', 'many-maps')),
+    row('tiny-map-speed', 'bursty', 10, tiny('map-speed')),
+    row('tiny-pubsub', 'bursty', 10, bench('pubsub BENCH_SMOKE=1', '--processes 3 --bytes 100 --rounds 1')),
+    row('tiny-jobs', 'bursty', 10, tiny('jobs'), { after: 'tiny-pubsub' }),
   ];
 }
 
