@@ -97,7 +97,7 @@ function ci(): Check[] {
     ),
 
     row('test-long-system', 'bursty', 30, onNode(24, make('test-system TAGS=long'))),
-    row('sanitizers', 'bursty', 20, rig('sanitizers')),
+    row('sanitizers', 'bursty', 20, rig('sanitizers'), { after: 'sanitizers-build' }),
     suite('node-tools', 'bursty'),
     suite('dashboard', 'bursty', { after: 'test-long-system' }),
     row('tiny-sockets', 'bursty', 20, tiny('calls', 'socket-io', 'actors', 'alarms', 'many-maps')),
