@@ -7,4 +7,6 @@ if [[ $(node --version) != v$1.* ]]; then
   PATH=$folder/node_modules/.bin:$PATH
   [[ $(node --version) == v$1.* ]] || { echo "on-node: Node $1 could not be installed" >&2 && exit 1; }
 fi
+# From Node 22 on, this saves each process a third of its start.
+export NODE_COMPILE_CACHE=$PWD/out/compile-cache
 exec "${@:2}"

@@ -97,9 +97,8 @@ function ci(): Check[] {
     ),
 
     row('test-long-system', 'bursty', 30, onNode(24, make('test-system TAGS=long'))),
+    ...heavy.map((name) => suite(name, 'bursty', preparedFor(name))),
     row('sanitizers', 'bursty', 20, rig('sanitizers'), { after: 'sanitizers-build' }),
-    suite('node-tools', 'bursty'),
-    suite('dashboard', 'bursty', { after: 'test-long-system' }),
     row('tiny-sockets', 'bursty', 20, tiny('calls', 'socket-io', 'actors', 'alarms', 'many-maps')),
     row('tiny-map-speed', 'bursty', 10, tiny('map-speed')),
     row('tiny-pubsub', 'bursty', 10, bench('pubsub BENCH_SMOKE=1', '--processes 3 --bytes 100 --rounds 1')),
