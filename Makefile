@@ -3,7 +3,7 @@
 SHELL := /bin/bash
 .SHELLFLAGS := -euo pipefail -c
 .DEFAULT_GOAL := help
-.PHONY: $(shell sed -n 's/^\([a-z -]*\):.*/\1/p' $(MAKEFILE_LIST))
+.PHONY: $(shell sed -n 's/^\([a-z-]*\):.*/\1/p' $(MAKEFILE_LIST))
 
 ARGS ?=
 SEED ?= 1
@@ -27,9 +27,15 @@ help:
 
 #: Try it. Flags go into ARGS, as in: make gossip ARGS="--nodes 50"
 #:   gossip                    a cluster on this machine: joins, a rumor, a crash
+gossip: build
+	@$(HEARSAY) gossip $(ARGS)
+
 #:   membership, anti-entropy  members come and go; a map repairs itself
-gossip membership anti-entropy: build
-	@$(HEARSAY) $@ $(ARGS)
+membership: build
+	@$(HEARSAY) membership $(ARGS)
+
+anti-entropy: build
+	@$(HEARSAY) anti-entropy $(ARGS)
 
 #:   services, datacenters     service discovery; one cluster in three zones
 services: build

@@ -68,9 +68,7 @@ it('a result and a table hold until one of their inputs changes', LONG, () => {
   expect(holds()).toEqual([false, false]);
 });
 
-const TARGETS = readText('Makefile')
-  .match(/^[a-z][a-z -]*(?=:)/gm)
-  .flatMap((names) => names.split(' '));
+const TARGETS = readText('Makefile').match(/^[a-z-]+(?=:)/gm);
 
 it('make help fits a screen, and names each of at most 35 targets', () => {
   const lines = execFileSync('make', ['--no-print-directory', 'help'], { cwd: ROOT, encoding: 'utf8' }).split('\n');
