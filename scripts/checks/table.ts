@@ -63,10 +63,10 @@ function commit(): Check[] {
 /** These suites take minutes, and depend on other projects more than on a change. */
 const RELEASE_SUITES = ['installs', 'tools', 'runtimes', 'ecosystem'];
 
-/** `.ci/run`. The costliest checks run on Node 24, which needs a fifth less CPU time than Node 20. */
+/** `.ci/run`. The costliest checks run on Node 24: it simulates faster than Node 20, and has a compile cache. */
 function ci(): Check[] {
   // Preparing these suites mostly compiles: the last release, and Go programs.
-  const compiled = 'upgrade adapters consul memberlist mixed';
+  const compiled = ['upgrade', 'adapters', 'consul', 'memberlist', 'mixed'];
   const longestFirst = ['postgres', 'upgrade', 'adapters', 'readme', 'mixed', 'serf', 'memberlist', 'attack', 'consul'];
   const heavy = ['dashboard', 'node-tools'];
   const except = (...suites: string[]): string => `--except ${[...RELEASE_SUITES, ...suites].join(' ')}`;
@@ -76,10 +76,10 @@ function ci(): Check[] {
     // What the checks need that start before `install` has ended.
     row('install-first', 'busy', 20, `${onNode(24, 'true')}; ${make('interop', '--prepare postgres')}`),
 
-    row('install', 'computes', 60, make('interop', `--prepare ${except(compiled)}`)),
-    row('compile', 'computes', 60, make('interop', `--prepare ${compiled}`)),
+    row('install', 'computes', 60, make('interop', `--prepare ${except(...compiled)}`)),
+    row('compile', 'computes', 60, make('interop', `--prepare ${compiled.join(' ')}`)),
     row('test-long-pure', 'computes', 60, onNode(24, make('test-pure TAGS=long'))),
-    row('compare', 'computes', 60, withHistory(onNode(24, make('compare', '--short'))), preparedFor('upgrade')),
+    row('compare', 'computes', 60, withHistory(onNode(24, make('compare', '--short'))), { after: 'compile' }),
     row('sanitizers-build', 'computes', 60, rig('sanitizers', '--build')),
     row('smoke', 'computes', 60, onNode(24, rig('smoke'))),
     row('diagrams', 'computes', 60),
@@ -91,17 +91,20 @@ function ci(): Check[] {
 
     row('chaos', 'timed', 30, onNode(24, make('chaos', '--short'))),
     ...['gossip', 'membership', 'anti-entropy', 'services', 'datacenters'].map((name) => row(name, 'timed', 10)),
-    row('interop-others', 'waits', 30, make('interop', except(...longestFirst, ...heavy)), preparedFor('others')),
+    row('interop-others', 'waits', 30, make('interop', except(...longestFirst, ...heavy)), { after: 'install' }),
     ...longestFirst.map((name) =>
-      row(`interop-${name}`, 'waits', 30, onNode(24, make('interop', name)), preparedFor(name)),
+      suite(name, 'waits', { ...preparedFor(name), command: onNode(24, make('interop', name)) }),
     ),
 
     row('test-long-system', 'bursty', 30, onNode(24, make('test-system TAGS=long'))),
     ...heavy.map((name) => suite(name, 'bursty', preparedFor(name))),
     row('sanitizers', 'bursty', 20, rig('sanitizers'), { after: 'sanitizers-build' }),
     row('tiny-sockets', 'bursty', 20, tiny('calls', 'socket-io', 'actors', 'alarms', 'many-maps')),
+    // These three install their clients into one folder, so they run in turn.
     row('tiny-map-speed', 'bursty', 10, tiny('map-speed')),
-    row('tiny-pubsub', 'bursty', 10, bench('pubsub BENCH_SMOKE=1', '--processes 3 --bytes 100 --rounds 1')),
+    row('tiny-pubsub', 'bursty', 10, bench('pubsub BENCH_SMOKE=1', '--processes 3 --bytes 100 --rounds 1'), {
+      after: 'tiny-map-speed',
+    }),
     row('tiny-jobs', 'bursty', 10, tiny('jobs'), { after: 'tiny-pubsub' }),
   ];
 }
