@@ -57,7 +57,7 @@ class CommonForm {
     uint32_t state = 0;
     if (!take(head) || head < 0x80 + kEntries || head > 0x83 + kEntries) return false;
     if (!key("Addr") || !take_raw(ip) || (ip.length != 4 && ip.length != 16)) return false;
-    if (head == 0x83 + kEntries && (!key("Hb") || !take_raw(start) || start.length != kStartBytes)) return false;
+    if (head == 0x83 + kEntries && (!key("Hb") || !take_raw(start) || start.length < kStartBytes)) return false;
     if (head >= 0x82 + kEntries && (!key("Hl") || !take_uint(layers))) return false;
     if (head != 0x80 + kEntries && (!key("Hs") || !take_uint(ext))) return false;
     if (!key("Incarnation") || !take_uint(incarnation)) return false;

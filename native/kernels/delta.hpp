@@ -118,9 +118,9 @@ class Delta {
       return;
     }
     uint32_t flags = (profile.ip.size() == 16 ? delta_flag::ip16 : 0) | (row.ext != 0 ? delta_flag::ext : 0);
-    if (row.ext != 0 && words_[delta::writesStarts / 4] != 0 && profile.start_ms() != 0) {
+    if (row.ext != 0 && words_[delta::version / 4] >= 2 && profile.start_ms() != 0) {
       flags |= delta_flag::start;
-      put_bytes(delta_column::numbers, profile.start);
+      put_start_field(profile.start);
     }
     const Profile known(previous_profile_);
     const bool same_family = has_previous_ && known.ip.size() == profile.ip.size();
@@ -151,6 +151,20 @@ class Delta {
     put_byte(delta_column::flags, flags);
     previous_profile_ = members.profiles().bytes(row.profile_id);
     has_previous_ = true;
+  }
+
+  void put_start_field(std::span<const uint8_t> field) {
+    using namespace layout;
+    const auto length = static_cast<uint32_t>(field.size());
+    // Only corrupt memory has a longer field.
+    if (length > kStartBytes && length <= kNameBytesMax + kOffersTrailerBytes && words_[delta::version / 4] >= 3) {
+      put_byte(delta_column::numbers, kOffersMark | (length >> 8));
+      put_byte(delta_column::numbers, length);
+      put_bytes(delta_column::numbers, field);
+    } else {
+      put_byte(delta_column::numbers, field[length - kStartBytes] & ~kOffersMark);
+      put_bytes(delta_column::numbers, field.last(kStartBytes - 1));
+    }
   }
 
   /// Writes a name with prefix compression: the length of the prefix that it shares with the previous name, the length

@@ -162,8 +162,12 @@ class DeltaReader {
     } else {
       if ((flags & delta_flag::ext) != 0) record.ext = varint(delta_column::numbers);
       if (has_start) {
-        record.from_offset = take(delta_column::numbers, kStartBytes);
-        record.from_length = kStartBytes;
+        const uint32_t first = byte(delta_column::numbers);
+        const bool has_offers = (first & kOffersMark) != 0;
+        record.from_length = has_offers ? ((first & ~kOffersMark) << 8) | byte(delta_column::numbers) : kStartBytes;
+        // Without offers, `first` belongs to the field.
+        const uint32_t taken = has_offers ? 0 : 1;
+        record.from_offset = take(delta_column::numbers, record.from_length - taken) - taken;
       }
       read_address(flags);
       read_strings(flags);

@@ -15,14 +15,15 @@
 
 /// X(C++ name, TypeScript name, value)
 #define HEARSAY_SCALARS(X) \
-  X(kLayoutVersion, LAYOUT_VERSION, 5) X(kArenaMagic, ARENA_MAGIC, 0x59535248) X(kHeaderBytes, HEADER_BYTES, 64)      \
+  X(kLayoutVersion, LAYOUT_VERSION, 6) X(kArenaMagic, ARENA_MAGIC, 0x59535248) X(kHeaderBytes, HEADER_BYTES, 64)      \
   X(kBlockBytesMax, BLOCK_BYTES_MAX, 2048) X(kNoRecord, NO_RECORD, 0xffffffff)                                        \
   X(kChainMax, CHAIN_MAX, 64) X(kCrowded, CROWDED, 0xffffffff) X(kLeapMax, LEAP_MAX, 0x1000000)                       \
   X(kLeapPauseMs, LEAP_PAUSE_MS, 1000) X(kMessagesMax, MESSAGES_MAX, 255)                                             \
   X(kStatusUnknown, STATUS_UNKNOWN, 255) X(kNestingMax, NESTING_MAX, 4) X(kNameBytesMax, NAME_BYTES_MAX, 512)         \
   X(kMetaBytesMax, META_BYTES_MAX, 512) X(kCompoundPartsMax, COMPOUND_PARTS_MAX, 127) \
   X(kDigestCellBytes, DIGEST_CELL_BYTES, 13) X(kDeltaBlockBytesMax, DELTA_BLOCK_BYTES_MAX, 65536) X(kDeltaColumns, DELTA_COLUMNS, 5)                                       \
-  X(kDeltaRowBytesMax, DELTA_ROW_BYTES_MAX, 1152) X(kStartBytes, START_BYTES, 6) X(kStartBit, START_BIT, 0x8000)
+  X(kDeltaRowBytesMax, DELTA_ROW_BYTES_MAX, 1152) X(kStartBytes, START_BYTES, 6) X(kStartBit, START_BIT, 0x8000) \
+  X(kOffersMark, OFFERS_MARK, 0x80) X(kOffersTrailerBytes, OFFERS_TRAILER_BYTES, 8)
 
 #define HEARSAY_KERNEL_ID(X) \
   X(interner, 1) X(packetCodec, 2) X(memberTable, 3) X(broadcastQueue, 4) X(digest, 5) X(delta, 6)
@@ -125,7 +126,7 @@
   X(state, 0) X(name, 4) X(check, 8) X(count, 12) X(stride, 16)
 
 #define HEARSAY_DELTA(X) \
-  X(blockBytes, 64) X(dictionaryCapacity, 68) X(outLength, 72) X(dictionaryCount, 76) X(writesStarts, 80)          \
+  X(blockBytes, 64) X(dictionaryCapacity, 68) X(outLength, 72) X(dictionaryCount, 76) X(version, 80)          \
   X(slotsOffset, 128)
 
 #define HEARSAY_DELTA_ENTRY(X) \
@@ -164,7 +165,7 @@
   X(alive, 1) X(suspect, 2) X(confirm, 3) X(dead, 4) X(refute, 5) X(conflict, 6) X(reap, 7) X(ext, 8)
 
 #define HEARSAY_CHANGE_FLAG(X) \
-  X(rebroadcast, 1) X(suspicionEnded, 2) X(metaChanged, 4) X(created, 8) X(addressChanged, 16) X(stallChanged, 32)    \
+  X(rebroadcast, 1) X(suspicionEnded, 2) X(metaChanged, 4) X(created, 8) X(offersChanged, 16) X(stallChanged, 32)    \
   X(self, 64) X(restarted, 128)
 
 #define HEARSAY_MERGE_FLAG(X) \

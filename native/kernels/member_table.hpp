@@ -245,11 +245,12 @@ class MemberTable {
   /// without flags was written or relayed by a member that does not support layers.
   static uint32_t layers_in(const Record& record) { return record.ext != 0 ? record.layers : 0; }
 
-  /// Returns the start time of the member's process, ms; 0 when the record has no valid one.
-  static uint64_t start_in(const RecordView& view, const Record& record) {
+  /// Returns the record's start field, which is empty when the record has no valid one.
+  static std::span<const uint8_t> start_in(const RecordView& view, const Record& record) {
     if ((layers_in(record) & layout::kStartBit) == 0 || !view.is_inside(record.from_offset, record.from_length))
-      return 0;
-    return read_start(view.bytes(record.from_offset, record.from_length));
+      return {};
+    const auto field = view.bytes(record.from_offset, record.from_length);
+    return is_start_field(field, record.name_length) ? field : std::span<const uint8_t>{};
   }
 
   /// Builds the member's profile in draft_ from a record. has_profile() must be true for the record.
@@ -362,7 +363,6 @@ class MemberTable {
       // hearsay member restarts at a new address, it must exceed the incarnation of its previous process, so that late
       // accusations against that process do not apply to the new one.
       if (record.ext == 0) update_flags |= update_flag::address_update;
-      flags |= change_flag::addressChanged;
     }
 
     // Steps 6, 7 and 9. counted_incarnation() limits how far one update may raise an incarnation. That limit applies
@@ -391,6 +391,7 @@ class MemberTable {
       if (!is_back) draft_.keep_details(known, record.ext != 0);
       if (are_different_boots(known.start_ms(), draft_.start_ms())) flags |= change_flag::restarted;
       if (!draft_.is_same_meta(known)) flags |= change_flag::metaChanged;
+      if (!draft_.is_same_offers(known)) flags |= change_flag::offersChanged;
       const uint32_t missing = set_profile(row);
       if (missing != need::none) return missing;
     }
@@ -418,14 +419,15 @@ class MemberTable {
   }
 
   /// Handles an alive message that has no newer incarnation but may add details. It may have newer capability flags. It
-  /// may also have the layers and start time that were lost when an earlier message was relayed. Only a change of flags
-  /// is gossiped. Returns need::none, or the need:: code that says why it failed.
+  /// may also have the layers, start time and offers that were lost when an earlier message was relayed. Only a change
+  /// of flags is gossiped. Returns need::none, or the need:: code that says why it failed.
   uint32_t add_details(uint32_t slot, const RecordView& view, const Record& record, uint32_t index) {
     using namespace layout;
     Row& row = rows_.row(slot);
     const Profile known(profiles_->bytes(row.profile_id));
     const uint32_t layers = layers_in(record);
-    const uint64_t start_ms = start_in(view, record);
+    const auto start = start_in(view, record);
+    const uint64_t start_ms = read_start(start);
     const uint64_t known_ms = known.start_ms();
     if (record.number == row.incarnation &&
         (!same_bytes(known.meta, view.bytes(record.data_offset, record.data_length)) ||
@@ -433,9 +435,10 @@ class MemberTable {
       row.flags |= row_flag::disputed;
     const bool is_newer = layers != 0 && record.number == row.incarnation && row.status <= status::suspect;
     const bool brings_start = (known.layers() & kStartBit) != 0 && known_ms == 0 && start_ms != 0;
-    const bool brings_details = is_newer && (known.layers() == 0 || brings_start);
+    const bool brings_offers = start_ms == known_ms && start.size() > kStartBytes && known.offers().empty();
+    const bool brings_details = is_newer && (known.layers() == 0 || brings_start || brings_offers);
     if (brings_details) {
-      draft_.compose_from(profiles_->bytes(row.profile_id), layers, start_ms);
+      draft_.compose_from(profiles_->bytes(row.profile_id), layers, start);
       const uint32_t missing = set_profile(row);
       if (missing != need::none) return missing;
     }

@@ -99,7 +99,7 @@ class Fixture {
     const uint32_t count =
         any_slots ? input.u8() % (capacity - first + 1) : std::min(capacity, fuzz::Members::kCapacity);
     for (uint32_t i = 0; i < capacity; i++) memory_.set(delta::slotsOffset + 4 * i, any_slots ? input.u8() : i);
-    memory_.set(delta::writesStarts, budget & 1);
+    memory_.set(delta::version, budget & 3);
     const uint32_t used = kernel_.encode(members_.table, first, count, budget);
     require(used <= count, "used more slots than there are");
     const uint32_t length = memory_.get(delta::outLength);

@@ -21,6 +21,7 @@ import type { Shards, Singleton } from './api/calls/shards.ts';
 import type { ClusterMap } from './api/maps/map.ts';
 import type { MapRequest } from './api/maps/map-requests.ts';
 import type { ClusterMaps } from './api/maps/maps.ts';
+import type { ClusterOffers } from './api/maps/offers-port.ts';
 import { ignoreLoss } from './api/messages/send-queue.ts';
 import type { ClusterAdmin } from './api/operations/admin.ts';
 import type { ClusterKeys } from './api/operations/keys.ts';
@@ -259,6 +260,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
   async join(seeds: readonly string[]): Promise<number> {
     const answered = await this.#parts.call('join', seedsArgument(seeds));
     this.#parts.maps?.onJoined();
+    this.#parts.offers?.readMembers();
     return answered;
   }
 
@@ -484,6 +486,11 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
   /** @internal The replicas that an agent keeps of the maps of programs. */
   standbyMaps(): ClusterMaps['standbys'] {
     return this.#parts.allMaps().standbys;
+  }
+
+  /** @internal The offers of all members, in which the registry keeps its instances. */
+  offers(): ClusterOffers {
+    return this.#parts.allOffers();
   }
 
   /**

@@ -13,6 +13,7 @@ import { MemberCalls } from './api/calls/member-calls.ts';
 import { Requests } from './api/calls/requests.ts';
 import type { MapPort } from './api/maps/map-port.ts';
 import { ClusterMaps, checkMaps } from './api/maps/maps.ts';
+import type { ClusterOffers } from './api/maps/offers-port.ts';
 import { SendQueue } from './api/messages/send-queue.ts';
 import { SendRouter } from './api/messages/send-router.ts';
 import { ClusterAdmin } from './api/operations/admin.ts';
@@ -76,6 +77,7 @@ export class ClusterParts {
   /** Undefined until `pubSub` is first read. */
   openPubSub: PubSub | undefined;
   maps: ClusterMaps | undefined;
+  offers: ClusterOffers | undefined;
   registry: Registry | undefined;
   /** Cancels the lookups of seeds. */
   readonly lookups = new AbortController();
@@ -171,13 +173,17 @@ export class ClusterParts {
         // The first publish() may come while this member is away.
         (member.status === STATUS.dead && !this.stopping ? this.pubSub : this.openPubSub)?.onMemberChange(member);
         this.shards.onMemberChange(member);
+        this.offers?.onMemberChange(member);
         this.registry?.onMemberChange(member);
       },
       gone: (member) => {
         this.#sent.onGone(member);
         this.#published.onGone(member);
       },
-      revised: (member) => this.maps?.onMemberChange(member),
+      revised: (member) => {
+        this.maps?.onMemberChange(member);
+        this.offers?.onMemberChange(member);
+      },
       zone: (zone, isLost) => {
         this.#lostZones[isLost ? 'add' : 'delete'](zone);
         this.maps?.onZoneChange(zone, isLost);
@@ -240,6 +246,13 @@ export class ClusterParts {
     return this.maps;
   }
 
+  allOffers(): ClusterOffers {
+    if (this.stopping) throw stopped();
+    checkMaps(this.settings);
+    this.offers ??= this.largeParts.openOffers(this.#cluster, this.requireBridge(), this.clock);
+    return this.offers;
+  }
+
   /** `options` only count the first time. */
   openRegistry(options: RegistryOptions | undefined): Registry {
     this.registry ??= this.largeParts.openRegistry(
@@ -249,6 +262,7 @@ export class ClusterParts {
       this.settings,
       this.warn,
       this.requests,
+      this.allOffers(),
       options,
     );
     return this.registry;
@@ -290,6 +304,7 @@ export class ClusterParts {
     this.#sendLast();
     this.calls.stop();
     this.#mapPort?.pushLinks?.stop();
+    this.offers?.end();
     this.maps?.stop();
     this.registry?.end();
     this.lastStats = this.withOwnStats(bridge.call('stats'));

@@ -6,8 +6,6 @@ import { ServiceHealth } from './service-health.ts';
 
 /** The datacenter of members without a zone. It is also Consul's default name. */
 export const DATACENTER = 'dc1';
-/** The name of the replicated map in which the registry stores its instances. */
-const MAP = 'hearsay.services';
 
 /**
  * The nodes and services of the whole cluster, with their health. The HTTP and DNS servers take their answers from it.
@@ -121,7 +119,9 @@ export class Catalog {
     const registry = this.#cluster.registry();
     this.health.track(registry);
     await this.joined;
-    await caughtUp(this.#cluster.map(MAP));
+    const offers = this.#cluster.offers();
+    offers.readMembers();
+    if (offers.map) await caughtUp(offers.map);
     for (const name of registry.allNames) this.#noteSpelling(name);
     registry.follow((name) => this.#noteSpelling(name));
     this.#registry = registry;

@@ -1,10 +1,10 @@
-import { metaAt, metaEnd, startOf } from '../../core/kernels/arenas/profile.ts';
+import { metaAt, metaEnd, offersLength, startOf } from '../../core/kernels/arenas/profile.ts';
 import { PROFILE } from '../../core/kernels/contract.ts';
 import { ROW_COPY } from '../../core/kernels/layout.ts';
 import type { MemberInfo } from '../../core/protocol/base/types.ts';
 import type { Address } from '../../core/util/address.ts';
 import { textOf } from '../../core/util/bytes.ts';
-import { announcesMaps, repairsItself } from '../../core/wire/capabilities.ts';
+import { announcesMaps, forwardsOffers, repairsItself } from '../../core/wire/capabilities.ts';
 import { EVIDENCE, EXT, type Status } from '../../core/wire/constants.ts';
 
 const NO_META = new Uint8Array(0);
@@ -86,6 +86,10 @@ export class MemberRow implements MemberInfo {
     return repairsItself(this.words[(this.profileAt + PROFILE.layers) >> 2] as number);
   }
 
+  get forwardsOffers(): boolean {
+    return forwardsOffers(this.words[(this.profileAt + PROFILE.layers) >> 2] as number);
+  }
+
   /** The offset of the profile in `bytes`. */
   get profileAt(): number {
     return (this.at + ROW_COPY.words + (((this.words[this.at + ROW_COPY.nameBytes] as number) + 3) >> 2)) << 2;
@@ -108,6 +112,13 @@ export class MemberRow implements MemberInfo {
     return startOf(this.bytes, this.profileAt, this.words[this.at + ROW_COPY.profileBytes] as number);
   }
 
+  get offers(): string {
+    const { bytes, profileAt } = this;
+    const length = this.words[this.at + ROW_COPY.profileBytes] as number;
+    const start = metaEnd(bytes, profileAt, length);
+    return bytes.toString(undefined, start, start + offersLength(bytes, profileAt, length));
+  }
+
   get vsn(): readonly number[] {
     const at = this.profileAt + PROFILE.vsn;
     const low = this.words[at >> 2] as number;
@@ -120,7 +131,7 @@ export class MemberRow implements MemberInfo {
   /** Converts the row to a plain object. */
   toInfo(): MemberInfo {
     const { name, address, meta, incarnation, status, stalled, extended, replicates, vsn } = this;
-    const { crashed, isConfirmed, isRepaired, statusSinceMs, startedMs } = this;
+    const { crashed, isConfirmed, isRepaired, statusSinceMs, startedMs, offers, forwardsOffers } = this;
     return {
       name,
       address,
@@ -136,6 +147,8 @@ export class MemberRow implements MemberInfo {
       vsn,
       statusSinceMs,
       startedMs,
+      offers,
+      forwardsOffers,
     };
   }
 }

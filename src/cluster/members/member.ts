@@ -1,5 +1,5 @@
 import { inspect } from 'node:util';
-import { hasStartField, readStart } from '../../core/kernels/arenas/profile.ts';
+import { metaEnd, readStart } from '../../core/kernels/arenas/profile.ts';
 import { PROFILE } from '../../core/kernels/contract.ts';
 import { ROW_COPY } from '../../core/kernels/layout.ts';
 import type { MemberInfo } from '../../core/protocol/base/types.ts';
@@ -140,8 +140,8 @@ function memberOfRow(row: MemberRow, selfName: string): Member {
     OCTETS[bytes[ip + 3] as number];
   const port = ((bytes[profileAt + PROFILE.port] as number) << 8) | (bytes[profileAt + PROFILE.port + 1] as number);
   if (port !== lastPort.port) lastPort = { port, suffix: `:${port}` };
-  const profileEnd = profileAt + (words[at + ROW_COPY.profileBytes] as number);
-  const metaEnd = hasStartField(bytes, profileAt) ? profileEnd - START_BYTES : profileEnd;
+  const length = words[at + ROW_COPY.profileBytes] as number;
+  const end = metaEnd(bytes, profileAt, length);
   const ext = words[at + ROW_COPY.ext] as number;
   const fields = {
     name,
@@ -150,13 +150,13 @@ function memberOfRow(row: MemberRow, selfName: string): Member {
     port,
     status: STATUS_TEXT[((words[at + ROW_COPY.status] as number) & 255) as Status],
     incarnation: (words[at + ROW_COPY.incarnation] as number) >>> 0,
-    meta: copyOf(bytes, ip + IPV4_BYTES, metaEnd),
+    meta: copyOf(bytes, ip + IPV4_BYTES, end),
     stalled: (ext & EXT.stalled) !== 0,
     extended: (ext & EXT.present) !== 0,
     versions: row.vsn,
     isSelf: name === selfName,
   };
-  return completed(fields, row, metaEnd < profileEnd ? readStart(bytes, metaEnd) : 0);
+  return completed(fields, row, end < profileAt + length ? readStart(bytes, profileAt + length - START_BYTES) : 0);
 }
 
 /** Adds an enumerable getter in half the time of Object.defineProperty(). */

@@ -12,7 +12,7 @@ interface Timeline {
   status: MemberEventName | undefined;
   work: 'stall' | 'resume' | undefined;
   /**
-   * True after a 'revised' event, which tells replicated maps that the member's row has changed. That event is
+   * True after a 'revised' event, which tells maps and offers that the member's row has changed. That event is
    * delivered only if the member has no other pending event.
    */
   isRevised: boolean;

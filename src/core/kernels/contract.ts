@@ -23,8 +23,8 @@ export const STATUS_UNKNOWN = 255;
  * Byte offsets in a profile, which holds a member's address, versions and metadata. The fields are, in order: layers (a
  * u32 bit set), protocol versions (`vsn`, 6 bytes), port (u16 big-endian), IP length (u8), IP, metadata.
  *
- * If START_BIT is set in `layers`, the start time of the member's process follows the metadata. It takes START_BYTES,
- * which are zeros while the time is unknown.
+ * If START_BIT is set in `layers`, the start field follows the metadata. It is the value of START_KEY, with the start
+ * time of the member's process and its offers, or START_BYTES zeros while that time is unknown.
  */
 export const PROFILE = { layers: 0, vsn: 4, port: 10, ipLength: 12, ip: 13 } as const;
 
@@ -67,7 +67,7 @@ export const CHANGE_FLAG = {
   metaChanged: 4,
   /** This record created the row. */
   created: 8,
-  addressChanged: 16,
+  offersChanged: 16,
   /** The `stalled` bit of the capability flags changed. */
   stallChanged: 32,
   /** The change is about the local member. */

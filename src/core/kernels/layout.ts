@@ -8,7 +8,7 @@
  * that an arena can grow by copying sections.
  */
 
-export const LAYOUT_VERSION = 5;
+export const LAYOUT_VERSION = 6;
 /** "HRSY" in little-endian. */
 export const ARENA_MAGIC = 0x59535248;
 
@@ -403,7 +403,7 @@ export const DELTA = {
   dictionaryCapacity: 68, // power of two
   outLength: 72,
   dictionaryCount: 76,
-  writesStarts: 80, // not 0: encode() adds members' start times. Written by the engine
+  version: 80, // the SYNC_VERSION that encode() writes. Written by the engine
   slotsOffset: 128,
 } as const;
 /**

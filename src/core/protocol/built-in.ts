@@ -36,8 +36,7 @@ export type FeatureReport =
   | MapEvent;
 
 export type MapEvent =
-  /** `roundTripMs` is set only in a mass start (see MassStart). It says how long an answer can take then. */
-  | { readonly type: 'mapMessage'; readonly roundTripMs?: number }
+  | { readonly type: 'mapMessage' }
   /** A ring neighbour has another checksum for the map with this id (see Layer.checksumDiffers()). */
   | { readonly type: 'mapDiffers'; readonly id: number }
   /** The result of sending the message with this id. */
@@ -66,26 +65,8 @@ export interface Host {
   lagMs: number;
 }
 
-/** What a layer sees of MassStart. */
-export interface MassStartView {
-  readonly isPossible: boolean;
-  readonly isUnderWay: boolean;
-  readonly isBatching: boolean;
-  readonly roundTripMs: number;
-  note(count: number): void;
-  noteBatch(): void;
-  expect(): void;
-}
-
 export interface BuiltInPort extends LayerPort {
   readonly host: Readonly<Host>;
-  readonly massStart: MassStartView;
-  /**
-   * In a mass start, makes room for `bytes` more in the batch that we hold for our slice, and returns true. When the
-   * batch is due, `take` returns the bodies for it, of up to `bytesMax` bytes each. They go out like the second hop of
-   * sendOnSlices().
-   */
-  holdForSlice(bytes: number, take: (bytesMax: number) => Uint8Array[]): boolean;
   /** Pings a member once. `done` gets this layer's part of the ack, which is empty if no ack has come. */
   ping(member: MemberRef, done: (payload: Uint8Array) => void): void;
   report(feature: FeatureReport, from?: string, payload?: Uint8Array, isBatch?: boolean): void;

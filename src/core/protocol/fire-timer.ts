@@ -11,7 +11,7 @@ export function fireTimer(parts: EngineParts, nowMs: number, timer: Timer): void
   const { host } = parts.context;
   // Timers have a resolution of 1 ms, so that much lateness is no lag.
   host.lagMs += (Math.max(0, lateMs - 1) - host.lagMs) / LAG_SAMPLES;
-  parts.timers.noteLateness(Math.min(lateMs, host.lagMs), lateMs);
+  parts.timers.noteLateness(Math.min(lateMs, host.lagMs));
   parts.pauses.note(nowMs, lateMs);
   switch (timer.kind) {
     case TIMER.probeTick:
@@ -87,9 +87,6 @@ export function fireTimer(parts: EngineParts, nowMs: number, timer: Timer): void
       break;
     case TIMER.joinList:
       parts.fast?.lists.tick(nowMs);
-      break;
-    case TIMER.heldStarts:
-      parts.fast?.heldStarts?.tick(nowMs, lateMs);
       break;
     case TIMER.accusationCheck:
       parts.checks.onTimer(nowMs, timer.subject, lateMs);

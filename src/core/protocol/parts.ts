@@ -5,7 +5,6 @@ import { Prng } from '../util/prng.ts';
 import { MESSAGE } from '../wire/constants.ts';
 import { PacketEnvelope } from '../wire/packet.ts';
 import { RUMOR_ORIGIN_BYTES_MAX } from '../wire/rumor.ts';
-import { SENDER_TAG_BYTES } from '../wire/sender-tag.ts';
 import { StreamEnvelope } from '../wire/stream.ts';
 import { Awareness } from './base/awareness.ts';
 import type { EngineConfig } from './base/config.ts';
@@ -45,7 +44,7 @@ import { MemberEvents } from './membership/member-events.ts';
 import { Membership, type TableWatcher } from './membership/membership.ts';
 import { DirectUpdates } from './packets/direct-updates.ts';
 import { Gate } from './packets/gate.ts';
-import { Outbox, PART_BYTES } from './packets/outbox.ts';
+import { Outbox } from './packets/outbox.ts';
 import { ackSeqNo, Streams } from './packets/streams.ts';
 import { Unicast } from './packets/unicast.ts';
 import { UpdateQueue } from './packets/update-queue.ts';
@@ -61,8 +60,8 @@ import { PushPull } from './sync/push-pull.ts';
 import { Reconnect } from './sync/reconnect.ts';
 import { areBothFast, type Context } from './table/context.ts';
 import { FarthestMember } from './table/farthest-member.ts';
+import { HeartbeatProof } from './table/heartbeat-proof.ts';
 import { JoinBurst } from './table/join-burst.ts';
-import { MassStart } from './table/mass-start.ts';
 import { Everybody } from './table/scope.ts';
 import { SuspicionLog } from './table/suspicion-log.ts';
 import { allowFastPath, configureTable } from './table/table-fields.ts';
@@ -75,8 +74,6 @@ import { Zones } from './zones/zones.ts';
 
 /** Delay before requesting the members that did not fit into the table, ms. */
 const MISSED_MS = 250;
-/** What a packet needs for a layer's body besides the body itself: its length, type, layer id and sender tag. */
-const TAGGED_PART_BYTES = PART_BYTES + 2 + SENDER_TAG_BYTES;
 
 /**
  * Creates the parts of an engine and connects them. A part knows only the context and what it gets here, not
@@ -102,11 +99,12 @@ export function makeParts(config: EngineConfig, kernels: EngineKernels, emit: (e
   const scope = zones ?? new Everybody(kernels, members, unverified);
   const zoneTraffic = zones && new ZoneTraffic(members, zones, stats.zoneBytes);
   const joinBurst = new JoinBurst(members, {
-    onListMerged: (nowMs, slots) => {
+    onListMerged: (nowMs, slots, isEntry) => {
       ring.wake(nowMs);
       pushPull.planAfterList(nowMs);
-      fast?.lists.passOn(nowMs, slots);
+      fast?.lists.passOn(nowMs, slots, isEntry);
     },
+    onOwnRowOutdated: () => updates.announceSelf(URGENCY.own),
     onListLost: (nowMs) => pushPull.planWithoutList(nowMs),
   });
   const host: Host = { queue: undefined, resumedMs: Number.NEGATIVE_INFINITY, lagMs: 0 };
@@ -119,7 +117,7 @@ export function makeParts(config: EngineConfig, kernels: EngineKernels, emit: (e
     unverified,
     scope,
     joinBurst,
-    massStart: new MassStart({ config, timers, members, scope, host }),
+    heartbeatProof: new HeartbeatProof({ config, timers, members, scope }),
     timers,
     prng,
     awareness,
@@ -156,7 +154,7 @@ export function makeParts(config: EngineConfig, kernels: EngineKernels, emit: (e
           queue,
           onLeader,
           planExchanges: (nowMs, delayMs) => pushPull.planRepairExchanges(nowMs, delayMs),
-          listSender: (slots) => pushPull.listSender(slots),
+          listSender: (slots, isEntry) => pushPull.listSender(slots, isEntry),
         })
       : undefined;
   const urgent = fast ?? GOSSIP_ONLY;
@@ -214,10 +212,6 @@ export function makeParts(config: EngineConfig, kernels: EngineKernels, emit: (e
     },
     sendOnSlices: (first, second) =>
       fast?.sendShared(timers.nowMs, first && unicast.tagged(first), unicast.tagged(second)),
-    holdForSlice: (bytes, take) =>
-      fast?.holdRecords(timers.nowMs, bytes, () =>
-        take(outbox.updateCapacity - TAGGED_PART_BYTES).map((message) => unicast.tagged(message)),
-      ) === true,
     setChecksum: (id, checksum) => repair.setChecksum(timers.nowMs, id, checksum),
     ping: (slot, report) => pings.send(timers.nowMs, members.nameBytes(slot), members.address(slot), 0, report),
     gossipPlain: (payload, done) => rumors.broadcastPlain(payload, commands.tokenFor(done)),
@@ -228,6 +222,7 @@ export function makeParts(config: EngineConfig, kernels: EngineKernels, emit: (e
   pushPull.onExchanged((nowMs, slot, isJoin) => {
     direct.askRemoteZones();
     layers.onExchanged(nowMs, slot, isJoin);
+    if (joinBurst.isUnannounced) return;
     // After a join, our seed normally announces us. We announce ourselves when that would miss members. First, a seed
     // in another zone informs only its own zone. Second, we may at once become a slice leader, which forwards updates
     // to a group of members (see SliceLeaders), and the seed does not inform that group.

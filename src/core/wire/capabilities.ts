@@ -1,5 +1,5 @@
 // What a member can do, by the capability bits in its layers field. constants.ts describes each bit.
-import { MAPS_BIT, MESSAGING_BIT, REPAIR_BIT, START_BIT, WATCH_BIT } from './constants.ts';
+import { MAPS_BIT, MESSAGING_BIT, OFFERS_BIT, REPAIR_BIT, START_BIT, WATCH_BIT } from './constants.ts';
 
 export const announcesStart = (layers: number): boolean => (layers & START_BIT) !== 0;
 export const readsSenderTags = announcesStart;
@@ -7,4 +7,5 @@ export const acceptsWatches = (layers: number): boolean => (layers & WATCH_BIT) 
 export const repairsItself = (layers: number): boolean => (layers & REPAIR_BIT) !== 0;
 export const readsBatches = (layers: number): boolean => (layers & MESSAGING_BIT) !== 0;
 export const acceptsAllLinks = readsBatches;
+export const forwardsOffers = (layers: number): boolean => (layers & OFFERS_BIT) !== 0;
 export const announcesMaps = (layers: number): boolean => (layers & MAPS_BIT) !== 0;

@@ -85,6 +85,13 @@ export const LAYERS_KEY = 'Hl';
 export const START_KEY = 'Hb';
 export const START_BYTES = 6;
 /**
+ * If a member's row has offers, the value of START_KEY is longer: offers | their length u16 big-endian | start time,
+ * with this bit set in its first byte. The offers and the member's name together have at most NAME_BYTES_MAX bytes.
+ */
+export const OFFERS_MARK = 0x80;
+/** The bytes that follow the offers in that value. */
+export const OFFERS_TRAILER_BYTES = 2 + START_BYTES;
+/**
  * A capability bit in a member's layers field (LAYERS_KEY). The member announces its start time, reads sync messages of
  * version 2, and reads the sender tag (wire/sender-tag.ts) in layer packets.
  */
@@ -107,9 +114,14 @@ export const REPAIR_BIT = 0x2000;
 export const MESSAGING_BIT = 0x1000;
 /**
  * A capability bit in a member's layers field. The member announces which maps it has open, and answers requests about
- * them (docs/internals/maps.md). A member that runs hearsay and lacks this bit is outdated. The bit 0x0800 is reserved.
+ * them (docs/internals/maps.md). A member that runs hearsay and lacks this bit is outdated.
  */
 export const MAPS_BIT = 0x0200;
+/**
+ * A capability bit in a member's layers field. The member keeps and forwards the offers in rows, reads sync messages of
+ * version 3, and forwards join lists in its zone.
+ */
+export const OFFERS_BIT = 0x0800;
 /** The id of the layer by which a member announces that it accepts links. */
 export const LINKS_LAYER = 8;
 /** Map key in a heartbeat: the sender's digests (wire/digests.ts). */

@@ -18,7 +18,7 @@ export type Message =
   | { readonly type: 'nack'; readonly seqNo: number }
   | ({ readonly type: 'suspect' } & Accusation)
   | ({ readonly type: 'dead' } & Accusation)
-  | ({ readonly type: 'alive' } & Required<Omit<Alive, 'startedMs'>>)
+  | ({ readonly type: 'alive' } & Required<Omit<Alive, 'startedMs' | 'offers'>>)
   | { readonly type: 'error'; readonly text: Uint8Array }
   | { readonly type: 'compress'; readonly algorithm: number; readonly data: Uint8Array }
   | { readonly type: 'user' | 'layer'; readonly payload: Uint8Array }

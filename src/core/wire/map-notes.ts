@@ -1,4 +1,3 @@
-import { bytesOf } from '../util/bytes.ts';
 import { HASH_START, hashBytes, mixBits } from '../util/hash.ts';
 
 /**
@@ -21,19 +20,15 @@ export const NOTE = {
   remote: 7,
 } as const;
 
-/** The values of the byte `hops` in a NOTE.records. */
+/** The values of the byte `hops` in a NOTE.records. Any other counts as `last`. */
 export const HOPS = {
   last: 0,
   /** The receiver is a slice leader, and forwards the note. */
   first: 1,
-  /** Like `last`, for records that the leader has held during a mass start. */
-  batched: 2,
 } as const;
 
-/** Name of the map that contains the registry's data. */
+/** Name of the map that contains the offers that do not travel in rows. */
 export const SERVICES_MAP = 'hearsay.services';
-/** The id of that map (see mapIdAt()). */
-export const SERVICES_ID = mapIdAt(Uint8Array.of(SERVICES_MAP.length, ...bytesOf(SERVICES_MAP)), 0);
 
 /** The offset of the map's name, with its length prefix, in a NOTE.records. */
 export const RECORDS_NAME_AT = 3;

@@ -5,6 +5,8 @@ import {
   EXT_KEY,
   LAYERS_KEY,
   MESSAGE,
+  OFFERS_MARK,
+  OFFERS_TRAILER_BYTES,
   START_BYTES,
   START_KEY,
   WATCHING_KEY,
@@ -81,6 +83,8 @@ export interface Alive {
   readonly ext?: number;
   readonly layers?: number;
   readonly startedMs?: number;
+  /** Written only together with `startedMs`. */
+  readonly offers?: Uint8Array;
 }
 
 export interface NodeState {
@@ -252,7 +256,7 @@ export function encodeAlive(out: Uint8Array, at: number, alive: Alive): number {
   const w = writer.reset(out, at).byte(MESSAGE.alive);
   w.mapHeader(6 + (alive.startedMs ? 1 : 0) + (layers === 0 ? 0 : 1) + (ext === 0 ? 0 : 1));
   bytesField(w, KEY.addr, alive.addr);
-  startField(w, alive.startedMs);
+  startField(w, alive);
   if (layers !== 0) w.verbatim(KEY.layers).uint(layers);
   extWord(w, ext);
   w.verbatim(KEY.incarnation).uint(alive.incarnation);
@@ -274,8 +278,9 @@ export interface AliveParts {
   readonly nodeLength: number;
   readonly vsnAt: number;
   readonly vsnLength: number;
-  /** The offset of the start time; -1 when the message has none. */
-  readonly startAt: number;
+  /** The start field, with the start time and the offers. Its length is 0 when the message has none. */
+  readonly fromAt: number;
+  readonly startFieldLength: number;
 }
 
 /**
@@ -291,11 +296,11 @@ export function encodeAliveAgain(
   ext: number,
   layers: number,
 ): number {
-  const { bytes, metaLength, startAt, vsnLength } = parts;
+  const { bytes, metaLength, startFieldLength, vsnLength } = parts;
   const w = writer.reset(out, at).byte(MESSAGE.alive);
-  w.mapHeader(6 + (startAt < 0 ? 0 : 1) + (layers === 0 ? 0 : 1) + (ext === 0 ? 0 : 1));
+  w.mapHeader(6 + (startFieldLength === 0 ? 0 : 1) + (layers === 0 ? 0 : 1) + (ext === 0 ? 0 : 1));
   w.verbatim(KEY.addr).rawFrom(bytes, parts.addrAt, parts.addrLength);
-  if (startAt >= 0) w.verbatim(KEY.start).rawFrom(bytes, startAt, START_BYTES);
+  if (startFieldLength > 0) w.verbatim(KEY.start).rawFrom(bytes, parts.fromAt, startFieldLength);
   if (layers !== 0) w.verbatim(KEY.layers).uint(layers);
   extWord(w, ext);
   w.verbatim(KEY.incarnation).uint(incarnation).verbatim(KEY.meta);
@@ -334,7 +339,7 @@ export function encodeNodeState(out: Uint8Array, at: number, node: NodeState): n
     .reset(out, at)
     .mapHeader(7 + (node.startedMs ? 1 : 0) + (layers === 0 ? 0 : 1) + (ext === 0 ? 0 : 1));
   bytesField(w, KEY.addr, node.addr);
-  startField(w, node.startedMs);
+  startField(w, node);
   if (layers !== 0) w.verbatim(KEY.layers).uint(layers);
   extWord(w, ext);
   w.verbatim(KEY.incarnation).uint(node.incarnation);
@@ -425,10 +430,17 @@ function bytesField(w: MsgpackWriter, name: Uint8Array, bytes: Uint8Array | null
   else w.raw(bytes);
 }
 
-function startField(w: MsgpackWriter, startedMs = 0): void {
+function startField(w: MsgpackWriter, { startedMs = 0, offers }: Pick<Alive, 'startedMs' | 'offers'>): void {
   if (startedMs === 0) return;
-  const bytes = Uint8Array.from({ length: START_BYTES }, (_, i) => (startedMs / 256 ** (START_BYTES - 1 - i)) % 256);
-  w.verbatim(KEY.start).raw(bytes);
+  const field = Buffer.allocUnsafe(offers?.length ? offers.length + OFFERS_TRAILER_BYTES : START_BYTES);
+  const start = field.length - START_BYTES;
+  field.writeUIntBE(startedMs, start, START_BYTES);
+  if (offers?.length) {
+    field.set(offers);
+    field.writeUInt16BE(offers.length, offers.length);
+    field[start] = (field[start] as number) | OFFERS_MARK;
+  }
+  w.verbatim(KEY.start).raw(field);
 }
 
 function extWord(w: MsgpackWriter, ext: number): void {

@@ -22,10 +22,10 @@ import { DELTA_BLOCK_BYTES_MAX, DIGEST_CELL_BYTES, MESSAGE, NAME_BYTES_MAX, REJE
  */
 
 /**
- * The versions of the format. In version 2, rows may contain their member's start time. An answer has the version of
- * its request.
+ * The versions of the format. In version 2, rows may contain their member's start time, and in version 3 also its
+ * offers. An answer has the version of its request.
  */
-export const SYNC_VERSION = { plain: 1, withStarts: 2 } as const;
+export const SYNC_VERSION = { plain: 1, withStarts: 2, withOffers: 3 } as const;
 export const SYNC_HEADER_BYTES = 5;
 /** At most this many bytes follow the header. */
 export const SYNC_BYTES_MAX = 20 * 1048576;
@@ -55,6 +55,8 @@ export const SYNC_PART = {
   userState: 32,
   /** A flag without bytes: the sender closes the stream now. */
   last: 64,
+  /** A flag without bytes: the rows are a join list from another zone, which the receiver should spread in its own. */
+  entry: 128,
 } as const;
 
 /** A decoded message. Its parts are views of the received bytes. */
@@ -163,7 +165,7 @@ export function decodeSync(message: Uint8Array, rowsMax: number, wantsMax: numbe
   if (message[0] !== MESSAGE.sync) return -REJECT.unknownType;
   const input: Reader = new ByteReader(message, SYNC_HEADER_BYTES);
   const version = input.u8();
-  if (version !== SYNC_VERSION.plain && version !== SYNC_VERSION.withStarts) input.fail('fieldInvalid');
+  if (version < SYNC_VERSION.plain || version > SYNC_VERSION.withOffers) input.fail('fieldInvalid');
   const step = input.u8();
   const parts = input.u8();
   const key = readWords(input, 4);

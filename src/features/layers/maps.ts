@@ -2,9 +2,7 @@ import type { BuiltInKind, BuiltInPort } from '../../core/protocol/built-in.ts';
 import type { Layer, MemberRef } from '../../core/protocol/layer.ts';
 import { bytesEqual } from '../../core/util/bytes.ts';
 import { MAPS_BIT } from '../../core/wire/constants.ts';
-import { HOPS, isRecords, mapIdAt, RECORDS_NAME_AT, SERVICES_ID } from '../../core/wire/map-notes.ts';
-import { countFirstRecords } from '../../core/wire/record-notes.ts';
-import { FirstRecords } from './first-records.ts';
+import { HOPS, isRecords, mapIdAt, RECORDS_NAME_AT } from '../../core/wire/map-notes.ts';
 
 export interface MapUnicast {
   /** The receiver's name. '' sends a NOTE.records to all members, through the slice leaders. */
@@ -45,7 +43,6 @@ export class Maps implements Layer {
   readonly #port: BuiltInPort;
   #isOpen = false;
   #lastForwarded: Uint8Array | undefined;
-  #held: FirstRecords | undefined;
   /** The ids of the open maps. */
   readonly #ids = new Set<number>();
   /** The number of reliable messages that are under way. */
@@ -57,18 +54,11 @@ export class Maps implements Layer {
   }
 
   receive(_: number, from: MemberRef, body: Uint8Array): void {
-    const { massStart } = this.#port;
     if (isRecords(body)) {
-      const id = mapIdAt(body, RECORDS_NAME_AT);
-      const mayBeHeld = id === SERVICES_ID && massStart.isPossible;
-      if (body[2] === HOPS.batched) massStart.noteBatch();
-      else if (mayBeHeld) massStart.note(countFirstRecords(body));
-      if (body[2] === HOPS.first) this.#forward(withHops(body, HOPS.last), mayBeHeld);
-      if (!this.#ids.has(id)) return;
+      if (body[2] === HOPS.first) this.#forward(withHops(body, HOPS.last));
+      if (!this.#ids.has(mapIdAt(body, RECORDS_NAME_AT))) return;
     }
-    if (!this.#isOpen) return;
-    const event = massStart.isUnderWay ? { ...MESSAGE, roundTripMs: massStart.roundTripMs } : MESSAGE;
-    this.#port.report(event, from.name, body);
+    if (this.#isOpen) this.#port.report(MESSAGE, from.name, body);
   }
 
   checksumDiffers(id: number, member: MemberRef | undefined): void {
@@ -78,7 +68,6 @@ export class Maps implements Layer {
   run(command: MapCommand): void {
     if (command.kind === 'open') {
       this.#isOpen = true;
-      this.#port.massStart.expect();
       this.#reportSent(command.id, true);
     } else if (command.kind === 'checksum') this.#setChecksum(command.mapId, command.checksum);
     else if (command.to === '') this.#port.sendOnSlices(withHops(command.bytes, HOPS.first), command.bytes);
@@ -92,19 +81,10 @@ export class Maps implements Layer {
   }
 
   /** Another zone sends its records to two of our members, and a busy zone spreads both copies. One is enough. */
-  #forward(note: Uint8Array, mayBeHeld: boolean): void {
+  #forward(note: Uint8Array): void {
     if (this.#lastForwarded && bytesEqual(note, this.#lastForwarded)) return;
     this.#lastForwarded = note;
-    if (!mayBeHeld || !this.#hold(withHops(note, HOPS.batched))) this.#port.sendOnSlices(undefined, note);
-  }
-
-  #hold(note: Uint8Array): boolean {
-    this.#held ??= new FirstRecords();
-    const held = this.#held;
-    const hasRoom = (bytes: number): boolean => this.#port.holdForSlice(bytes, (bytesMax) => held.take(bytesMax));
-    const isHeld = this.#port.massStart.isBatching && held.hold(note, hasRoom);
-    if (!isHeld) held.pass(note);
-    return isHeld;
+    this.#port.sendOnSlices(undefined, note);
   }
 
   #send({ to, bytes, isReliable, isDense, id }: MapUnicast): void {

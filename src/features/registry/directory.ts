@@ -24,7 +24,7 @@ export interface RegistryMember {
 /** Reads the name of a zone from the metadata of a member. */
 export type ZoneReader = (meta: Uint8Array) => string | undefined;
 
-/** The registry's data for one member. It is kept while the member is known or still has records in the map. */
+/** The registry's data for one member. It is kept while the member is known or still has offers. */
 interface Owner {
   readonly name: string;
   /** The member. It is set while the member is live, or while it is lost but its instances are still offered. */
@@ -99,10 +99,10 @@ export class Directory {
   }
 
   /** Applies a record that a member has written. An undefined `value` means that it has deleted the record. */
-  write(name: string, key: string, value: Uint8Array | undefined): void {
+  write(name: string, key: string, value: string | undefined): void {
     const owner = this.#owner(name);
     const before = owner.entries.find((entry) => entry.key === key);
-    const record = value && decodeRecord(key, value);
+    const record = value === undefined ? undefined : decodeRecord(key, value);
     const isRefused = value !== undefined && (!record || (!before && owner.entries.length >= INSTANCES_MAX));
     if (isRefused) this.refused++;
     if (record && !isRefused) this.#put(owner, key, record, before);
@@ -310,8 +310,8 @@ export class Directory {
 const LISTS_MAX = 100;
 
 /**
- * True for a record that an earlier process of this member has written. The records of a crashed process stay in the
- * map until its successor opens the map, or for two minutes.
+ * True for a record that an earlier process of this member has written. If a crashed process has used the map, its
+ * records stay there until its successor opens the map, or for two minutes.
  */
 function isOfOtherBoot({ bootMs }: ServiceRecord, { startedMs = 0 }: RegistryMember): boolean {
   return bootMs !== undefined && startedMs !== 0 && bootMs !== startedMs;

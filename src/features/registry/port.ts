@@ -1,6 +1,6 @@
 import type { Clock } from '../../core/util/clock.ts';
 import type { WarningCode } from '../../core/util/errors.ts';
-import type { MapChange, Namespace, ReplicatedMap } from '../maps/replicated-map.ts';
+import type { Offers } from '../offers/offers.ts';
 import type { RegistryMember, ZoneReader } from './directory.ts';
 
 /** What a registry needs from its node. */
@@ -9,7 +9,7 @@ export interface RegistryPort {
   /** When this node's process started, ms since 1970; 0 when the node does not announce that time. */
   readonly startedMs: number;
   readonly clock: Clock;
-  readonly map: ServiceMap;
+  readonly offers: Pick<Offers, 'follow' | 'set' | 'delete'>;
   /** All members that the node knows. */
   members(): readonly RegistryMember[];
   /** See Bridge.afterWork(). */
@@ -40,13 +40,4 @@ export interface InstanceFilter {
    * after the start; until then the order is the usual one.
    */
   readonly near?: boolean | undefined;
-}
-
-/** The part of a cluster's map that the registry uses. */
-export interface ServiceMap {
-  readonly own: ReplicatedMap['own'];
-  readonly peers: readonly string[];
-  of(owner: string): Namespace;
-  owners(): string[];
-  on(event: 'change', listener: (change: MapChange) => void): unknown;
 }

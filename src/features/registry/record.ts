@@ -1,4 +1,4 @@
-import { bytesOf, textOf } from '../../core/util/bytes.ts';
+import { bytesOf } from '../../core/util/bytes.ts';
 import { HearsayError } from '../../core/util/errors.ts';
 import { isIntegerWithin } from '../../core/util/numbers.ts';
 import type { Meta, ServiceStatus } from './types.ts';
@@ -101,14 +101,14 @@ export function encodeRecord({ host, status, tags, meta, weight, since, bootMs }
 }
 
 /** Reads a record of another member; undefined when it is invalid. */
-export function decodeRecord(key: string, value: Uint8Array): ServiceRecord | undefined {
+export function decodeRecord(key: string, value: string): ServiceRecord | undefined {
   const [, escaped = '', digits, id = ''] = /^([^:]*):(\d{1,5})(?:\/(.+))?$/s.exec(key) ?? [];
   const name = escaped.includes('%') ? escaped.replace(/%25|%3A/g, decodeURIComponent) : escaped;
   const port = Number(digits);
   if (!NAME.test(name) || !isIntegerWithin(port, 0, 65_535) || value.length > RECORD_BYTES_MAX) return undefined;
   let fields: unknown;
   try {
-    fields = JSON.parse(textOf(value));
+    fields = JSON.parse(value);
   } catch {
     return undefined;
   }

@@ -5,6 +5,7 @@ import { HearsayError } from '../../core/util/errors.ts';
 import { jsonText } from '../../core/util/json-text.ts';
 import { isIntegerWithin } from '../../core/util/numbers.ts';
 import type { Overrides } from '../../core/util/options.ts';
+import { STATUS } from '../../core/wire/constants.ts';
 import { type Check, Checker, planCheck } from './check.ts';
 import type { RegistryPort } from './port.ts';
 import {
@@ -175,9 +176,10 @@ export class Registration implements AsyncDisposable {
     if (this.#isClosed || this.#said === 'draining') return;
     this.#said = 'draining';
     this.#updateStatus();
-    const { clock, map } = this.#host;
+    const { clock, members, node } = this.#host;
+    if (!members().some(({ name, status }) => name !== node && status <= STATUS.suspect)) return;
     const waitMs = SPREAD_MS + (this.#registrar.isPortShared() ? KEEP_ALIVE_MS : 0);
-    if (map.peers.length > 0) await clock.during(new Promise<void>((resolve) => clock.after(waitMs, resolve)));
+    await clock.during(new Promise<void>((resolve) => clock.after(waitMs, resolve)));
   }
 
   /** @internal For the cluster: an operator drains the instance, or puts it back. */
@@ -191,7 +193,7 @@ export class Registration implements AsyncDisposable {
     if (this.#isClosed) return;
     this.end();
     this.#registrar.forget();
-    this.#host.map.own.delete(this.key);
+    this.#host.offers.delete(this.key);
   }
 
   /** Calls drain() and close(), at the end of a block with `await using`. */
@@ -215,7 +217,7 @@ export class Registration implements AsyncDisposable {
 
   #write(): void {
     this.#isPublished = true;
-    this.#host.map.own.set(this.key, encodeRecord({ ...this.#record, bootMs: this.#host.startedMs }));
+    this.#host.offers.set(this.key, encodeRecord({ ...this.#record, bootMs: this.#host.startedMs }));
   }
 }
 

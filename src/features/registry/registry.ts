@@ -93,12 +93,7 @@ export class Registry<S extends ServicesOf<S> = Services> {
     this.lookup = makeLookup(this.#hostNames('round-robin'));
     this.#guard = massLoss ? this.#makeGuard(massLoss) : undefined;
     for (const member of host.members()) this.onMemberChange(member);
-    const { map } = host;
-    for (const owner of map.owners())
-      for (const [key, value] of map.of(owner).entries()) this.#directory.write(owner, key, value);
-    map.on('change', ({ space, owner, key, value }) => {
-      if (space === 'own' && owner !== undefined) this.#directory.write(owner, key, value);
-    });
+    host.offers.follow((owner, key, value) => this.#directory.write(owner, key, value));
   }
 
   /** Names of the services with at least one instance. */

@@ -262,9 +262,7 @@ export function memberTableContract(engine: TableEngine): void {
       rig.merge(1100, [alive('n1', 1, { ip: '10.0.0.9' })]);
       expect(rig.kinds()).toEqual(['conflict']);
       rig.merge(1101, [alive('n1', 1, { ip: '10.0.0.9' })]);
-      expect(rig.changes()).toMatchObject([
-        { kind: 'alive', prevStatus: STATUS.dead, flags: ['rebroadcast', 'addressChanged'] },
-      ]);
+      expect(rig.changes()).toMatchObject([{ kind: 'alive', prevStatus: STATUS.dead, flags: ['rebroadcast'] }]);
       expect(rig.row('n1')).toMatchObject({ incarnation: 1, ip: [10, 0, 0, 9] });
     });
 

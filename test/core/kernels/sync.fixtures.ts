@@ -76,9 +76,9 @@ export class SyncRig extends Rig {
   }
 
   /** Encodes these slots into blocks of at most `budgetBytes`. */
-  encode(slots: readonly number[], budgetBytes: number, withStarts = true): Uint8Array[] {
+  encode(slots: readonly number[], budgetBytes: number, version = 3): Uint8Array[] {
     const { delta } = this;
-    delta.u32[DELTA.writesStarts >>> 2] = Number(withStarts);
+    delta.u32[DELTA.version >>> 2] = version;
     delta.u32.set(slots, delta.slotsOffset >>> 2);
     const blocks: Uint8Array[] = [];
     for (let at = 0; at < slots.length; ) {

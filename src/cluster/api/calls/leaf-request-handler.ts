@@ -1,13 +1,12 @@
 import { bytesOf } from '../../../core/util/bytes.ts';
 import { HearsayError } from '../../../core/util/errors.ts';
-import { SERVICES_MAP } from '../../../core/wire/map-notes.ts';
 import { callLayer } from '../../../features/layers/call.ts';
 import type { LeafAnswer } from '../../../features/layers/leaves/index.ts';
 import { OUTCOME } from '../../../features/layers/leaves/message.ts';
 import type { Registry } from '../../../features/registry/registry.ts';
 import { encodeMixed, type LeafRequest, parseMixed } from '../../leaf/request.ts';
-import type { ClusterMap } from '../maps/map.ts';
 import { isMapRequest, type MapRequest } from '../maps/map-requests.ts';
+import type { ClusterOffers } from '../maps/offers-port.ts';
 import type { ClusterNode } from '../node.ts';
 import type { LeafFeeds } from '../topics/leaf-feeds.ts';
 import { LeafServices } from './leaf-services.ts';
@@ -15,7 +14,7 @@ import type { Answers } from './requests.ts';
 
 export interface RequestTarget extends ClusterNode {
   registry(): Registry;
-  map(name: string): ClusterMap;
+  offers(): ClusterOffers;
   requestMap(request: MapRequest, value: Uint8Array): Promise<Uint8Array>;
   ask(members: readonly string[], data: Uint8Array, options: { readonly timeoutMs: number }): Promise<Answers>;
 }
@@ -90,7 +89,7 @@ export class LeafRequestHandler {
 
   async #registry(): Promise<Registry> {
     const opened = this.#cluster.registry();
-    await this.#cluster.map(SERVICES_MAP).synced();
+    await this.#cluster.offers().map?.synced();
     return opened;
   }
 }

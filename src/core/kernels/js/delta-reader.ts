@@ -3,6 +3,7 @@ import {
   MESSAGE,
   META_BYTES_MAX,
   NAME_BYTES_MAX,
+  OFFERS_MARK,
   REJECT,
   START_BYTES,
   STATUS,
@@ -155,8 +156,13 @@ export class DeltaReader {
     }
     if ((flags & FLAG.ext) !== 0) u32[(record + RECORD.ext) >>> 2] = this.#varint(COLUMN.numbers);
     if (hasStart) {
-      u32[(record + RECORD.fromOffset) >>> 2] = this.#take(COLUMN.numbers, START_BYTES);
-      u32[(record + RECORD.fromLength) >>> 2] = START_BYTES;
+      const first = this.#byte(COLUMN.numbers);
+      const hasOffers = (first & OFFERS_MARK) !== 0;
+      const length = hasOffers ? ((first & ~OFFERS_MARK) << 8) | this.#byte(COLUMN.numbers) : START_BYTES;
+      // Without offers, `first` belongs to the field.
+      const taken = hasOffers ? 0 : 1;
+      u32[(record + RECORD.fromOffset) >>> 2] = this.#take(COLUMN.numbers, length - taken) - taken;
+      u32[(record + RECORD.fromLength) >>> 2] = length;
     }
     this.#readAddress(flags);
     if ((flags & FLAG.sameAbilities) === 0) {

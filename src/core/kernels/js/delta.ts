@@ -1,5 +1,5 @@
 import { HearsayError } from '../../util/errors.ts';
-import { START_BYTES, STATUS } from '../../wire/constants.ts';
+import { OFFERS_MARK, START_BYTES, STATUS } from '../../wire/constants.ts';
 import { type DeltaSections, deltaSections } from '../arenas/delta.ts';
 import { checkCount } from '../arenas/header.ts';
 import { metaAt, metaEnd, startOf } from '../arenas/profile.ts';
@@ -46,7 +46,8 @@ const CHECKSUM_BYTES = 4;
  *      is in the block's dictionary is written as its index plus one. Any other is written as 0, then the string.
  *
  * A row that is not alive has only a name, a status and an incarnation. In version 2 of the format, an alive row with
- * capability flags may set DELTA_FLAG.start, which means that its start time follows the capability flags.
+ * capability flags may set DELTA_FLAG.start, which means that its start time follows the capability flags. In
+ * version 3, a start field with offers takes its place, after its length: u16 big-endian, marked with OFFERS_MARK.
  */
 export class JsDelta extends WithSections<DeltaSections> implements Delta {
   readonly backend = 'js';
@@ -149,9 +150,9 @@ export class JsDelta extends WithSections<DeltaSections> implements Delta {
     const metaLength = metaEnd(bytes, profile, length) - metaAt(bytes, profile);
     let flags: number = ipLength === 16 ? FLAG.ip16 : 0;
     if (ext !== 0) flags |= FLAG.ext;
-    if (ext !== 0 && this.u32[DELTA.writesStarts >>> 2] !== 0 && startOf(bytes, profile, length) !== 0) {
+    if (ext !== 0 && (this.u32[DELTA.version >>> 2] as number) >= 2 && startOf(bytes, profile, length) !== 0) {
       flags |= FLAG.start;
-      this.#putBytes(COLUMN.numbers, bytes, profile + length - START_BYTES, START_BYTES);
+      this.#putStartField(bytes, metaEnd(bytes, profile, length), profile + length);
     }
 
     const hasSameFamily = known >= 0 && bytes[known + PROFILE.ipLength] === ipLength;
@@ -176,6 +177,17 @@ export class JsDelta extends WithSections<DeltaSections> implements Delta {
     this.#putByte(COLUMN.flags, flags);
     this.#profile = profile;
     this.#metaLength = metaLength;
+  }
+
+  #putStartField(bytes: Uint8Array, at: number, end: number): void {
+    if (end - at > START_BYTES && (this.u32[DELTA.version >>> 2] as number) >= 3) {
+      this.#putByte(COLUMN.numbers, OFFERS_MARK | ((end - at) >>> 8));
+      this.#putByte(COLUMN.numbers, end - at);
+      this.#putBytes(COLUMN.numbers, bytes, at, end - at);
+    } else {
+      this.#putByte(COLUMN.numbers, (bytes[end - START_BYTES] as number) & ~OFFERS_MARK);
+      this.#putBytes(COLUMN.numbers, bytes, end - START_BYTES + 1, START_BYTES - 1);
+    }
   }
 
   /**

@@ -8,6 +8,7 @@ import {
   META_BYTES_MAX,
   NAME_BYTES_MAX,
   START_BIT,
+  START_BYTES,
   STATUS,
 } from '../../wire/constants.ts';
 import type { MemberTableSections } from '../arenas/member-table.ts';
@@ -42,12 +43,14 @@ import {
 } from './precedence.ts';
 import {
   hasMeta,
+  hasOffers,
   isRecordAt,
   knownStart,
   layersIn,
   layersOf,
   ProfileDraft,
   sameBytes,
+  startFieldIn,
   startIn,
 } from './profile-draft.ts';
 import { RowCopier } from './row-copier.ts';
@@ -317,7 +320,6 @@ export class JsMemberTable extends WithSections<MemberTableSections> implements 
       // at a new address must use a higher incarnation than the previous process. Otherwise a late accusation of the
       // old process would apply to the new one.
       if (ext === 0) updateFlags |= UPDATE_FLAG.addressUpdate;
-      changeFlags |= CHANGE_FLAG.addressChanged;
     }
 
     // Steps 6, 7 and 9. Cap how far one message can raise the incarnation, unless the member is new or this is our own
@@ -347,6 +349,7 @@ export class JsMemberTable extends WithSections<MemberTableSections> implements 
       if (areDifferentBoots(knownStart(this.profiles, knownProfile), this.#draft.startMs))
         changeFlags |= CHANGE_FLAG.restarted;
       if (!this.#draft.isSameMeta(knownProfile)) changeFlags |= CHANGE_FLAG.metaChanged;
+      if (!this.#draft.isSameOffers(knownProfile)) changeFlags |= CHANGE_FLAG.offersChanged;
       const need = this.#setProfile(profileWord);
       if (need !== NEED.none) return need;
     }
@@ -395,8 +398,8 @@ export class JsMemberTable extends WithSections<MemberTableSections> implements 
    * Merges details from an alive message whose incarnation is not newer than the known one. Returns NEED.none, or the
    * resource that has run out.
    *
-   * Newer capability flags are applied and gossiped. The layers and the start time are filled in if we lack them, but
-   * are not gossiped on their own. We lack them if we heard of the member through a node that does not forward them.
+   * Newer capability flags are applied and gossiped. The layers, the start time and the offers are filled in if we lack
+   * them, but are not gossiped on their own. We lack them if we heard of the member through a node that does not forward them.
    */
   #addDetails(slot: number, codec: PacketCodec, at: number, record: number): number {
     const rows = this.#rows;
@@ -415,9 +418,11 @@ export class JsMemberTable extends WithSections<MemberTableSections> implements 
       rows.u8[row + ROW.flags] = (rows.u8[row + ROW.flags] as number) | ROW_FLAG.disputed;
     const isNewer = layers !== 0 && incarnation === known && status <= STATUS.suspect;
     const bringsStart = (knownLayers & START_BIT) !== 0 && knownMs === 0 && startMs !== 0;
-    const bringsDetails = isNewer && (knownLayers === 0 || bringsStart);
+    const bringsOffers =
+      startMs === knownMs && startFieldIn(codec, at) > START_BYTES && !hasOffers(this.profiles, profileId);
+    const bringsDetails = isNewer && (knownLayers === 0 || bringsStart || bringsOffers);
     if (bringsDetails) {
-      this.#draft.composeFrom(profileId, layers, startMs);
+      this.#draft.composeFrom(profileId, codec, at);
       const need = this.#setProfile(profileWord);
       if (need !== NEED.none) return need;
     }

@@ -1,4 +1,4 @@
-import { EXT_KEY, LAYERS_KEY, MESSAGE, START_BYTES, START_KEY } from '../../wire/constants.ts';
+import { EXT_KEY, LAYERS_KEY, MESSAGE, START_KEY } from '../../wire/constants.ts';
 import { metaAt, metaEnd, startOf } from '../arenas/profile.ts';
 import { PROFILE } from '../contract.ts';
 import { ROW } from '../layout.ts';
@@ -57,7 +57,9 @@ export function nodeStateSize(rows: MemberRows, names: JsInterner, profiles: JsI
   return (
     FIXED_BYTES +
     rawSize(ipLength) +
-    (ext !== 0 && startOf(profiles.u8, profile, length) !== 0 ? KEY_START.length + rawSize(START_BYTES) : 0) +
+    (ext !== 0 && startOf(profiles.u8, profile, length) !== 0
+      ? KEY_START.length + rawSize(length - PROFILE.ip - ipLength - metaLength)
+      : 0) +
     (layers !== 0 ? KEY_LAYERS.length + unsignedSize(layers) : 0) +
     (ext !== 0 ? KEY_EXT.length + unsignedSize(ext) : 0) +
     unsignedSize(rows.u32[word + (ROW.incarnation >>> 2)] as number) +
@@ -148,7 +150,8 @@ function writeMember(
   to = writeRaw(out, writeBytes(out, to, KEY_ADDR, 0, KEY_ADDR.length), source, profile + PROFILE.ip, ipLength);
   if (hasStart) {
     to = writeBytes(out, to, KEY_START, 0, KEY_START.length);
-    to = writeRaw(out, to, source, profile + length - START_BYTES, START_BYTES);
+    const field = PROFILE.ip + ipLength + metaLength;
+    to = writeRaw(out, to, source, profile + field, length - field);
   }
   if (layers !== 0) to = writeUnsigned(out, writeBytes(out, to, KEY_LAYERS, 0, KEY_LAYERS.length), layers);
   if (ext !== 0) to = writeUnsigned(out, writeBytes(out, to, KEY_EXT, 0, KEY_EXT.length), ext);

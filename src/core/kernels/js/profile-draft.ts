@@ -1,10 +1,11 @@
-import { META_BYTES_MAX, START_BIT, START_BYTES } from '../../wire/constants.ts';
-import { metaAt, metaEnd, readStart, startOf } from '../arenas/profile.ts';
+import { META_BYTES_MAX, NAME_BYTES_MAX, OFFERS_TRAILER_BYTES, START_BIT, START_BYTES } from '../../wire/constants.ts';
+import { isStartField, metaAt, metaEnd, offersLength, readStart, startOf } from '../arenas/profile.ts';
 import { type PacketCodec, PROFILE } from '../contract.ts';
 import { RECORD } from '../layout.ts';
 import type { JsInterner } from './interner.ts';
 
 const VSN_BYTES = 6;
+const META_END_MAX = PROFILE.ip + 16 + META_BYTES_MAX;
 
 /**
  * A scratch buffer for the profile in an alive record: the member's address, versions and metadata (see PROFILE). The
@@ -12,7 +13,7 @@ const VSN_BYTES = 6;
  */
 export class ProfileDraft {
   readonly #profiles: JsInterner;
-  readonly #bytes = new Uint8Array(PROFILE.ip + 16 + META_BYTES_MAX + START_BYTES);
+  readonly #bytes = new Uint8Array(META_END_MAX + NAME_BYTES_MAX + OFFERS_TRAILER_BYTES);
   #metaEnd = 0;
   #length = 0;
   #layers = 0;
@@ -49,19 +50,29 @@ export class ProfileDraft {
     const to = PROFILE.ip + ipLength;
     for (let i = 0; i < metaLength; i++) bytes[to + i] = u8[meta + i] as number;
     this.#metaEnd = to + metaLength;
-    this.#setDetails(layersIn(codec, at), startIn(codec, at));
+    this.#takeDetails(codec, at);
   }
 
-  /** Fills the draft from a stored profile, but replaces its layer bits and its start time. */
-  composeFrom(profileId: number, layers: number, startMs: number): void {
+  /** Fills the draft from a stored profile, but with the layer bits and the start field of the record at `at`. */
+  composeFrom(profileId: number, codec: PacketCodec, at: number): void {
     const { u8 } = this.#profiles;
     const from = this.#profiles.offsetOf(profileId);
     const end = metaEnd(u8, from, this.#profiles.lengthOf(profileId));
-    this.#metaEnd = Math.min(end - from, this.#bytes.length - START_BYTES);
+    this.#metaEnd = Math.min(end - from, META_END_MAX);
     for (let i = 0; i < this.#metaEnd; i++) this.#bytes[i] = u8[from + i] as number;
-    this.#setDetails(layers, startMs);
+    this.#takeDetails(codec, at);
   }
 
+  #takeDetails(codec: PacketCodec, at: number): void {
+    this.#setDetails(layersIn(codec, at), 0);
+    const length = startFieldIn(codec, at);
+    if (length === 0) return;
+    const from = codec.u32[(at + RECORD.fromOffset) >>> 2] as number;
+    for (let i = 0; i < length; i++) this.#bytes[this.#metaEnd + i] = codec.u8[from + i] as number;
+    this.#length = this.#metaEnd + length;
+  }
+
+  /** Writes the layer bits, and a start field without offers. */
   #setDetails(layers: number, startMs: number): void {
     const bytes = this.#bytes;
     this.#layers = layers;
@@ -108,7 +119,7 @@ export class ProfileDraft {
   /**
    * Fills in details that the draft lacks from the member's known profile, `profileId`. Details get lost when another
    * member forwards the update: memberlist drops the layers (`hasExt` is then false), and version 1 of the delta
-   * push-pull drops the start time.
+   * push-pull drops the start time. The known offers are not kept, because the update may have been about them.
    */
   keepDetails(profileId: number, hasExt: boolean): void {
     const isStartLost = (this.#layers & START_BIT) !== 0 && this.startMs === 0;
@@ -137,6 +148,14 @@ export class ProfileDraft {
   isSameMeta(profileId: number): boolean {
     const start = metaAt(this.#bytes, 0);
     return isMeta(this.#profiles, profileId, this.#bytes, start, this.#metaEnd - start);
+  }
+
+  isSameOffers(profileId: number): boolean {
+    const { u8 } = this.#profiles;
+    const [from, length] = [this.#profiles.offsetOf(profileId), this.#profiles.lengthOf(profileId)];
+    const count = offersLength(this.#bytes, 0, this.#length);
+    if (count !== offersLength(u8, from, length)) return false;
+    return sameBytes(u8, metaEnd(u8, from, length), this.#bytes, this.#metaEnd, count);
   }
 
   /**
@@ -194,12 +213,24 @@ export function layersIn({ u32 }: PacketCodec, at: number): number {
   return u32[(at + RECORD.ext) >>> 2] === 0 ? 0 : (u32[(at + RECORD.layers) >>> 2] as number);
 }
 
+/** The length of the start field in the record at `at`; 0 when it has no valid one. */
+export function startFieldIn(codec: PacketCodec, at: number): number {
+  const { u8, u32 } = codec;
+  if ((layersIn(codec, at) & START_BIT) === 0) return 0;
+  const length = u32[(at + RECORD.fromLength) >>> 2] as number;
+  const nameLength = u32[(at + RECORD.nameLength) >>> 2] as number;
+  return isStartField(u8, u32[(at + RECORD.fromOffset) >>> 2] as number, length, nameLength) ? length : 0;
+}
+
 /** The process start time in the record at `at`; 0 when it has no valid one. */
 export function startIn(codec: PacketCodec, at: number): number {
-  const { u8, u32 } = codec;
-  const offset = u32[(at + RECORD.fromOffset) >>> 2] as number;
-  const isThere = u32[(at + RECORD.fromLength) >>> 2] === START_BYTES && offset + START_BYTES <= u8.length;
-  return isThere && (layersIn(codec, at) & START_BIT) !== 0 ? readStart(u8, offset) : 0;
+  const length = startFieldIn(codec, at);
+  if (length === 0) return 0;
+  return readStart(codec.u8, (codec.u32[(at + RECORD.fromOffset) >>> 2] as number) + length - START_BYTES);
+}
+
+export function hasOffers(profiles: JsInterner, profileId: number): boolean {
+  return offersLength(profiles.u8, profiles.offsetOf(profileId), profiles.lengthOf(profileId)) > 0;
 }
 
 /** The process start time in a profile; 0 when it is unknown. */

@@ -304,7 +304,7 @@ export function validateConfig(config: EngineConfig): void {
     if (parseCidr(cidr) === undefined) refuse('allowedCidrs', cidr, 'networks like 10.0.0.0/8 or fd00::/8');
   }
   const { startedMs = 0 } = config;
-  if (!Number.isInteger(startedMs) || startedMs < 0 || startedMs >= 256 ** START_BYTES)
+  if (!Number.isInteger(startedMs) || startedMs < 0 || startedMs >= 256 ** START_BYTES / 2)
     refuse('startedMs', startedMs, 'whole ms since 1970, or 0');
   if (problems.length > 0) throw new HearsayError('ERR_CONFIG_INVALID', problems.join('; '));
 }

@@ -1,7 +1,7 @@
 import type { Address } from '../../util/address.ts';
 import { bytesOf } from '../../util/bytes.ts';
 import { ringPosition } from '../../util/ring.ts';
-import { EXT, REPAIR_BIT, START_BIT, WATCH_BIT } from '../../wire/constants.ts';
+import { EXT, OFFERS_BIT, REPAIR_BIT, START_BIT, WATCH_BIT } from '../../wire/constants.ts';
 import {
   encodeAlive,
   encodeHeartbeatPing,
@@ -16,6 +16,7 @@ import type { LayerSetup } from '../layer.ts';
 import { type EngineConfig, PROTOCOL_VERSION_MAX, PROTOCOL_VERSION_MIN } from './config.ts';
 
 const PAUSE_BITS = 3 << EXT.pauseShift;
+const NO_OFFERS = new Uint8Array(0);
 
 /** What a member with this configuration announces in its capability flags. */
 export function flagsOf({ deltaSync, ringIntervalMs }: EngineConfig): number {
@@ -23,12 +24,12 @@ export function flagsOf({ deltaSync, ringIntervalMs }: EngineConfig): number {
 }
 
 /**
- * The bits for optional features (WATCH_BIT, REPAIR_BIT, START_BIT) that a member with this configuration supports. It
- * announces them together with the bits of its layers.
+ * The bits for optional features (WATCH_BIT, REPAIR_BIT, START_BIT, OFFERS_BIT) that a member with this configuration
+ * supports. It announces them together with the bits of its layers.
  */
 export function abilitiesOf({ ringIntervalMs, startedMs, urgentNews }: EngineConfig): number {
   const ring = ringIntervalMs > 0 ? WATCH_BIT | (urgentNews ? REPAIR_BIT : 0) : 0;
-  return ring | (startedMs === 0 ? 0 : START_BIT);
+  return ring | (startedMs === 0 ? 0 : START_BIT | OFFERS_BIT);
 }
 
 /**
@@ -46,6 +47,7 @@ export class Self {
   readonly address: Address;
   readonly vsn: Uint8Array;
   meta: Uint8Array;
+  offers: Uint8Array = NO_OFFERS;
   /** Our capability flags; 0 = we send only what memberlist sends (protocol §20). */
   ext: number;
   /** The layers that we run: bit n = the layer with id n. Never changes. */
@@ -158,6 +160,7 @@ export class Self {
       ext: this.ext,
       layers: this.layers,
       startedMs: this.startedMs,
+      offers: this.offers,
     });
   }
 }

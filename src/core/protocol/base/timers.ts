@@ -55,10 +55,8 @@ export const TIMER = {
   joinList: 26,
   /** The next step of the check of an accusation; `subject` is the id of the check. */
   accusationCheck: 27,
-  /** Send the announcements that a slice leader has held during a mass start. */
-  heldStarts: 28,
   /** Compare our member list with that of our successor. */
-  repair: 29,
+  repair: 28,
 } as const;
 export type TimerKind = (typeof TIMER)[keyof typeof TIMER];
 
@@ -143,7 +141,6 @@ export class Timers {
    * itself, although the engine has not run.
    */
   turnLateMs = 0;
-  #overloadedSinceMs = LONG_AGO_MS;
   #overloadedUntilMs = LONG_AGO_MS;
 
   /** True while timers keep firing late. We then assume that the other members are short of CPU too. */
@@ -156,14 +153,7 @@ export class Timers {
     return this.isOverloaded ? 0 : this.nowMs - this.#overloadedUntilMs;
   }
 
-  /** The time from the first to the latest late timer of the present overload, ms; 0 when there is none. */
-  get overloadedForMs(): number {
-    return this.isOverloaded ? Math.max(0, this.#overloadedUntilMs - OVERLOAD.forMs - this.#overloadedSinceMs) : 0;
-  }
-
-  /** `lateMs` is the lateness of the timer that fires now. The overload goes on if that timer was due during it. */
-  noteLateness(usualMs: number, lateMs = 0): void {
-    if (this.nowMs - lateMs >= this.#overloadedUntilMs) this.#overloadedSinceMs = this.nowMs;
+  noteLateness(usualMs: number): void {
     if (usualMs >= OVERLOAD.lateMs) this.#overloadedUntilMs = this.nowMs + OVERLOAD.forMs;
   }
 

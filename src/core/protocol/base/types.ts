@@ -37,6 +37,10 @@ export interface MemberInfo {
   readonly statusSinceMs: number;
   /** When its process started, ms since 1970 by its own clock; 0 when it does not say. */
   readonly startedMs: number;
+  /** @internal The offers in its row (features/offers/row.ts); '' when the row says nothing about them. */
+  readonly offers?: string;
+  /** @internal True when the member keeps the offers of other members' rows when it passes updates on. */
+  readonly forwardsOffers?: boolean;
 }
 
 /**
@@ -212,8 +216,8 @@ export const MEMBER_EVENTS = ['join', 'update', 'alive', 'suspect', 'dead', 'lea
 export type MemberEventName = (typeof MEMBER_EVENTS)[number];
 
 /**
- * The member events plus 'revised', which only replicated maps receive. 'revised' means that the row of a member with
- * maps has changed in a way that causes no other event. This is how maps learn that a member has opened its first map.
+ * The member events plus 'revised', which only maps and offers receive. It means that a member's row has changed in a
+ * way that causes no other event: it has opened its first map, or has other offers.
  */
 export const ROW_EVENTS = [...MEMBER_EVENTS, 'revised'] as const;
 

@@ -65,10 +65,10 @@ export class Heartbeats {
 
   /**
    * Hands our current heartbeat to the HeartbeatOffload, which sends it to our ring predecessor at each interval.
-   * While heartbeats are trusted, the end of `isWatching` (see HeartbeatContent) is also sent at once.
+   * While heartbeats are a proof of life, the end of `isWatching` (see HeartbeatContent) is also sent at once.
    */
   send(nowMs: number, { slot, generation }: Neighbour, isWatching: boolean): void {
-    const { checksums, config, massStart, members, self } = this.#context;
+    const { checksums, config, heartbeatProof, members, self } = this.#context;
     let digest = members.stateDigest;
     for (const [id, checksum] of checksums) digest ^= id + checksum;
     const own = this.#own;
@@ -83,7 +83,7 @@ export class Heartbeats {
     // When only the digest has changed, keep the existing send schedule (by passing undefined). The digests of all
     // members change at the same moment, so restarting the schedule would synchronize their heartbeats.
     this.offload?.send(datagram, members.address(slot), isDue ? nowMs : undefined, config.ringIntervalMs);
-    if (!isDue && own.isWatching && !isWatching && massStart.trustsHeartbeats)
+    if (!isDue && own.isWatching && !isWatching && heartbeatProof.isAccepted)
       this.#outbox.sendEncoded([datagram], slot);
   }
 

@@ -97,9 +97,9 @@ export class RingProbe extends Ping<ProbeParts> {
     return super.isCurrent(status) && !this.#isSatisfied;
   }
 
-  /** After a mass start, the probe of a successor ends as soon as no heartbeat is missing any more. */
+  /** While heartbeats are a proof of life, the probe of a successor ends as soon as none is missing any more. */
   get #isSatisfied(): boolean {
-    return !this.#isSecondProbe && this.port.context.massStart.trustsHeartbeats && this.#ring.isSatisfied(this);
+    return !this.#isSecondProbe && this.port.context.heartbeatProof.isAccepted && this.#ring.isSatisfied(this);
   }
 
   override onAck(nowMs: number, ext: number): void {

@@ -86,9 +86,9 @@ export class Ring {
     return this.#successor.slot;
   }
 
-  /** True when our heartbeat vouches for the members ahead of us: after a mass start, while we miss none of them. */
+  /** True when our heartbeat vouches for the members ahead of us: while it is a proof, and we miss none. */
   get #isWatching(): boolean {
-    if (this.#missesSuccessor || !this.#context.massStart.trustsHeartbeats) return false;
+    if (this.#missesSuccessor || !this.#context.heartbeatProof.isAccepted) return false;
     return !this.#parts.investigations.all('ringProbe').some((probe) => probe.isSkipped && probe.isCurrent());
   }
 
@@ -114,7 +114,7 @@ export class Ring {
     this.#tickToken = 0;
     if (this.#sleeps(nowMs)) return;
     if (this.#isStale) this.findNeighbours();
-    this.#context.massStart.noteSize();
+    this.#context.heartbeatProof.noteChanges();
     if (this.#predecessor.slot < 0) this.heartbeats.idle();
     else this.heartbeats.send(nowMs, this.#predecessor, this.#isWatching);
   }
@@ -363,12 +363,12 @@ export class Ring {
     if (this.#successor.slot >= 0) this.probe(this.#successor.slot);
   }
 
-  /** After a mass start, our heartbeat tells the predecessor whether we still hear a successor. */
+  /** While heartbeats are a proof of life, ours tells the predecessor whether we still hear a successor. */
   #noteSuccessor(isHeard: boolean): void {
     if (this.#missesSuccessor !== isHeard) return;
     this.#missesSuccessor = !isHeard;
-    const { massStart, timers } = this.#context;
-    if (massStart.trustsHeartbeats) this.refreshHeartbeat(timers.nowMs);
+    const { heartbeatProof, timers } = this.#context;
+    if (heartbeatProof.isAccepted) this.refreshHeartbeat(timers.nowMs);
   }
 
   #scheduleNext(nowMs: number): void {

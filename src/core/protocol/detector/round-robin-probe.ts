@@ -155,6 +155,8 @@ export class RoundRobinProbe extends Ping<ProbeParts> {
     }
     this.#finish(nowMs, this.#isAckedByStream);
     if (this.#isAckedByStream) return;
+    // Only its own zone may accuse a member. But if it is our seed and out of reach, its join list will not come.
+    if (!scope.has(slot) && !this.#isConnected && this.isSameProcess) this.port.context.joinBurst.onGone(nowMs, slot);
     // Discard the result if the member has restarted, is already gone, or is no longer one that we monitor (`scope`).
     // The last happens when it or this node has moved to another zone.
     if (!this.isSameProcess || members.status(slot) > STATUS.suspect || !scope.has(slot) || this.#isLeftToRing) {
@@ -187,12 +189,12 @@ export class RoundRobinProbe extends Ping<ProbeParts> {
   }
 
   /**
-   * After a mass start, a silent member whose host accepts our connection is probably busy. Only its predecessor can
-   * tell that from a frozen process, by its heartbeats. Without a nack, nobody else may be left to do so.
+   * While heartbeats are a proof of life, a silent member whose host accepts our connection is probably busy. Only its
+   * predecessor can tell that from a frozen process. Without a nack, nobody else may be left to do so.
    */
   get #isLeftToRing(): boolean {
-    const { massStart } = this.port.context;
-    return this.#isConnected && this.#nacksReceived > 0 && massStart.trustsHeartbeats && this.#isOnRing;
+    const { heartbeatProof } = this.port.context;
+    return this.#isConnected && this.#nacksReceived > 0 && heartbeatProof.isAccepted && this.#isOnRing;
   }
 
   /**

@@ -5,8 +5,7 @@ import type { Outbox } from '../packets/outbox.ts';
 import type { UpdateQueue } from '../packets/update-queue.ts';
 import { areBothFast, type Context } from '../table/context.ts';
 import { BURST } from '../table/join-burst.ts';
-import { HeldStarts, type TakeRecords } from './held-starts.ts';
-import { JoinLists, type ListSender } from './join-lists.ts';
+import { JoinLists, type ListSenderOf } from './join-lists.ts';
 import { SliceLeaders } from './slice-leaders.ts';
 import { MASS_DEATHS_MIN } from './slice-pacing.ts';
 import { TwoHop } from './two-hop.ts';
@@ -23,7 +22,7 @@ export interface FastPathParts {
   readonly onLeader: (slot: number) => void;
   /** Plans several state exchanges, the first after one to two times `delayMs`. */
   planExchanges(nowMs: number, delayMs: number): void;
-  readonly listSender: (slots: Uint32Array) => ListSender;
+  readonly listSender: ListSenderOf;
 }
 
 /**
@@ -34,8 +33,6 @@ export interface FastPathParts {
 export class FastPath implements UrgentPath {
   readonly leaders: SliceLeaders;
   readonly lists: JoinLists;
-  /** Created when we first lead a slice in a mass start. */
-  heldStarts: HeldStarts | undefined;
   readonly #context: Context;
   readonly #parts: FastPathParts;
   readonly #twoHop: TwoHop;
@@ -72,15 +69,10 @@ export class FastPath implements UrgentPath {
     return slice | (needsGossip ? ROUTE.gossip : 0);
   }
 
-  send(nowMs: number, route: number, message: Uint8Array, slot: number, isStart: boolean): boolean {
+  send(nowMs: number, route: number, message: Uint8Array, slot: number): boolean {
     const toLeaders = (route & ROUTE.leaders) === 0 || this.#twoHop.add(nowMs, 'leaders', message);
-    return ((route & ROUTE.slice) === 0 || this.#sendToSlice(nowMs, message, slot, isStart)) && toLeaders;
-  }
-
-  /** See BuiltInPort.holdForSlice(). */
-  holdRecords(nowMs: number, bytes: number, take: TakeRecords): boolean {
-    this.leaders.update();
-    return this.#holder?.holdRecords(nowMs, bytes, take) === true;
+    if ((route & ROUTE.slice) === 0) return toLeaders;
+    return this.#twoHop.add(nowMs, 'slice', message, this.#context.members.status(slot) === STATUS.dead) && toLeaders;
   }
 
   /**
@@ -95,6 +87,7 @@ export class FastPath implements UrgentPath {
 
   takeJoin(nowMs: number, slot: number, urgency: number): boolean {
     if (urgency === URGENCY.joinOwn) return this.lists.take(nowMs, slot);
+    if (this.lists.holds(slot)) return true;
     const { joinBurst, scope, self } = this.#context;
     // Returning true would stop the join from being passed on. A zone's relay never does that: it must forward every
     // join to the other zones, even if other members already announce it within the relay's zone.
@@ -132,24 +125,6 @@ export class FastPath implements UrgentPath {
     if (this.leaders.isLeader) this.#twoHop.resendDeaths(nowMs);
   }
 
-  #sendToSlice(nowMs: number, message: Uint8Array, slot: number, isStart: boolean): boolean {
-    if (isStart && this.#holder?.holdUpdate(nowMs, slot, message)) {
-      // The leaders of the other zones will hold the announcement too, so it must not wait on its way there.
-      if (this.#context.scope.has(slot) && this.leaders.relays().length > 0) this.#twoHop.add(nowMs, 'relays', message);
-      return true;
-    }
-    const held = this.heldStarts?.takeUpdate(slot);
-    if (held) this.#twoHop.add(nowMs, 'slice', held);
-    return this.#twoHop.add(nowMs, 'slice', message, this.#context.members.status(slot) === STATUS.dead);
-  }
-
-  /** Collects the announcements for our slice while a mass start is under way. */
-  get #holder(): HeldStarts | undefined {
-    if (!this.#context.massStart.isBatching || !this.leaders.hasSlices) return undefined;
-    this.heldStarts ??= new HeldStarts(this.#context, this.#parts.outbox, this.leaders);
-    return this.heldStarts;
-  }
-
   get #isOn(): boolean {
     return this.#context.config.urgentNews && this.#context.self.isFast;
   }
@@ -166,7 +141,7 @@ export class FastPath implements UrgentPath {
 
   #noteGone(nowMs: number, count: number): void {
     this.#gone.note(nowMs, count);
-    if (this.#gone.isMany(nowMs, 0, MASS_DEATHS_MIN)) this.#context.massStart.noteMassFailure();
+    if (this.#gone.isMany(nowMs, 0, MASS_DEATHS_MIN)) this.#context.heartbeatProof.noteMassFailure();
   }
 
   #countJoins(nowMs: number, count: number): void {

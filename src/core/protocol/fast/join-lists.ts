@@ -1,7 +1,9 @@
+import { forwardsOffers, repairsItself } from '../../wire/capabilities.ts';
 import { STATUS } from '../../wire/constants.ts';
 import { BURST_JOINS_MIN, RecentCount } from '../base/recent-count.ts';
 import { TIMER } from '../base/timers.ts';
 import type { Context } from '../table/context.ts';
+import type { ZoneScope } from '../table/scope.ts';
 import type { SliceLeaders } from './slice-leaders.ts';
 
 /** A join list is sent to its receivers in a "round". A round begins once nobody has joined for this long, ms. */
@@ -41,18 +43,22 @@ const AT_ONCE = 8;
 const ROWS_AT_ONCE = 8192;
 
 /** Sends a list to the member in this slot. Calls `done` at the end, whatever the outcome. */
-export type ListSender = (nowMs: number, slot: number, done: (nowMs: number) => void) => void;
+type ListSender = (nowMs: number, slot: number, done: (nowMs: number, error: string | undefined) => void) => void;
+/** Encodes the list of the members in these slots. `isEntry`: its receivers are to spread it in their zones. */
+export type ListSenderOf = (slots: Uint32Array, isEntry: boolean) => ListSender;
 
 /**
  * Announces a join burst, in which many members join through one seed (protocol §24.5). Sending each join to each
  * member would take n x n messages. So the seed waits until the burst is over, and sends a list of the new members to
  * the slice leaders (see SliceLeaders). Each leader forwards the list to its slice. Every member thus learns of
  * hundreds or thousands of joins at once.
+ *
+ * With zones, the seed also sends the list to one relay of each other zone, which sends it to that zone's leaders.
  */
 export class JoinLists {
   readonly #context: Context;
   readonly #leaders: SliceLeaders;
-  readonly #senderOf: (slots: Uint32Array) => ListSender;
+  readonly #senderOf: ListSenderOf;
   /** The number of recent joins through us, and the slots of the joiners that we have not announced yet. */
   readonly #joins = new RecentCount();
   readonly #own = new Set<number>();
@@ -61,6 +67,8 @@ export class JoinLists {
   #quietMs = QUIET_MS;
   /** Slots of the members that we have not announced to our slice yet. */
   readonly #forSlice = new Set<number>();
+  /** True when some of them have entered our zone through us, so that the other leaders need them too. */
+  #isEntry = false;
   /** When we last began to send a join list. */
   #notifiedMs = Number.NEGATIVE_INFINITY;
   #isScheduled = false;
@@ -75,7 +83,7 @@ export class JoinLists {
   #left: number[] = [];
   #running = 0;
 
-  constructor(context: Context, leaders: SliceLeaders, senderOf: (slots: Uint32Array) => ListSender) {
+  constructor(context: Context, leaders: SliceLeaders, senderOf: ListSenderOf) {
     this.#context = context;
     this.#leaders = leaders;
     this.#senderOf = senderOf;
@@ -107,16 +115,22 @@ export class JoinLists {
     return true;
   }
 
+  /** True when our next join list will announce this member, with its row of that moment. */
+  holds(slot: number): boolean {
+    return this.#own.has(slot);
+  }
+
   /**
    * Handles a join list that another member has sent us. If we lead a slice, we forward only the members that we have
    * not announced to it yet. So lists do not loop when two members both consider themselves the leader.
    */
-  passOn(nowMs: number, batch: readonly number[]): void {
+  passOn(nowMs: number, batch: readonly number[], isEntry: boolean): void {
     if (this.#isEnabled) this.#leaders.update();
-    if (!this.isPossible || !this.#leaders.isLeader) return;
+    if (!this.isPossible || !(isEntry || this.#leaders.isLeader)) return;
     const { members } = this.#context;
     const before = this.#forSlice.size;
-    for (const slot of batch) if (members.statusSinceMs(slot) > this.#notifiedMs) this.#forSlice.add(slot);
+    this.#isEntry ||= isEntry;
+    for (const slot of batch) if (isEntry || members.statusSinceMs(slot) > this.#notifiedMs) this.#forSlice.add(slot);
     if (this.#forSlice.size > before) this.#plan(nowMs, Math.max(PAUSE_MS, this.#notifiedMs + REPEAT_MS - nowMs));
   }
 
@@ -128,7 +142,7 @@ export class JoinLists {
       this.#schedule(Math.max(nowMs + REPEAT_MS / 5, atMs));
       return;
     }
-    const { members } = this.#context;
+    const { members, scope } = this.#context;
     const isOwn = this.#own.size > 0;
     const batch = new Set([...this.#own, ...this.#forSlice]);
     this.#own.clear();
@@ -136,16 +150,41 @@ export class JoinLists {
     this.#forSlice.clear();
     this.#notifiedMs = nowMs;
     for (const slot of batch) if (!members.isUsed(slot) || members.status(slot) > STATUS.suspect) batch.delete(slot);
+    const slots = Uint32Array.from(batch);
+    const isDirect = isOwn && this.#areZonesMixed;
+    const audience = isDirect
+      ? this.#living().filter((slot) => !members.isSelf(slot))
+      : this.#leaders.audience(isOwn || this.#isEntry);
+    this.#isEntry = false;
     // Reversed because #next() pops from the end. So the members that joined earliest get the list first.
-    this.#left = this.#leaders.audience(isOwn).reverse();
-    const send = this.#senderOf(Uint32Array.from(batch));
+    this.#left = audience.reverse();
     this.#beganMs = nowMs;
+    if (isOwn && !isDirect && scope.isPart) {
+      const enter = this.#senderOf(slots, true);
+      for (const relays of (scope as ZoneScope).others().values()) sendToOne(nowMs, relays, enter);
+    }
+    const send = this.#senderOf(slots, false);
     for (let i = 0; i < AT_ONCE && i * batch.size < ROWS_AT_ONCE; i++) this.#next(nowMs, send);
   }
 
   get #isEnabled(): boolean {
-    const { config, scope, self } = this.#context;
-    return config.urgentNews && config.deltaSync && self.isFast && !scope.isPart;
+    const { config, self } = this.#context;
+    return config.urgentNews && config.deltaSync && self.isFast;
+  }
+
+  /** True when we have a zone, and some member has none or would not forward a list in its own. */
+  get #areZonesMixed(): boolean {
+    const { members, scope } = this.#context;
+    const forwards = (slot: number): boolean =>
+      forwardsOffers(members.layers(slot)) &&
+      repairsItself(members.layers(slot)) &&
+      (scope as ZoneScope).zoneAt(slot) !== '';
+    return scope.isPart && !this.#living().every(forwards);
+  }
+
+  #living(): number[] {
+    const { members } = this.#context;
+    return [...members.slots()].filter((slot) => members.status(slot) <= STATUS.suspect && members.hasAddress(slot));
   }
 
   #plan(nowMs: number, pauseMs: number): void {
@@ -171,4 +210,9 @@ export class JoinLists {
       this.#next(atMs, send);
     });
   }
+}
+
+/** Tries these relays in turn. If none answers, their zone is cut off, and its relays catch up when it returns. */
+function sendToOne(nowMs: number, [first, ...rest]: readonly number[], send: ListSender): void {
+  if (first !== undefined) send(nowMs, first, (atMs, error) => error === undefined || sendToOne(atMs, rest, send));
 }

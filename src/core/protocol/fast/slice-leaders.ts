@@ -275,11 +275,6 @@ export class SliceLeaders {
     return this.findFollowers().filter((slot) => isEligible(this.#context, slot));
   }
 
-  /** Slots of the relays among the followers. */
-  relays(): number[] {
-    return this.#context.scope.ownRelays.filter((slot) => this.findFollowers().includes(slot));
-  }
-
   /**
    * The slots of our slice's members. The list is searched for once and cached, and onMemberChange() adds later
    * members. It may therefore include members that have died since.

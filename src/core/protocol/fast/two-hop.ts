@@ -22,9 +22,9 @@ export const busyPauseMs = (lateMs: number): number => Math.min(200, 6 * lateMs)
 
 /**
  * The receivers of an update. `slice` includes the leader of the next slice. `replicas` are the members of our slice
- * that have maps, and `relays` those that pass updates on to other zones.
+ * that have maps.
  */
-type Audience = 'leaders' | 'slice' | 'replicas' | 'relays';
+type Audience = 'leaders' | 'slice' | 'replicas';
 
 /**
  * Sends updates to everybody in two hops (protocol §24.4; after Gupta, Liskov, Rodrigues 2004,
@@ -77,9 +77,7 @@ export class TwoHop {
       return;
     }
     this.#isPaused = true;
-    const { leaders, relays, slice } = this.#batches;
-    if (relays?.isEmpty === false)
-      this.#context.stats.urgentPackets += relays.send(this.#outbox, this.#leaders.relays());
+    const { leaders, slice } = this.#batches;
     if (leaders?.isEmpty === false)
       this.#context.stats.urgentPackets += leaders.send(this.#outbox, this.#leaders.firstHop());
     const waitMs = slice && this.#pacing?.step(nowMs, lateMs, slice, () => this.#withNext(this.#leaders.followers()));

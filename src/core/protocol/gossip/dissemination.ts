@@ -7,7 +7,6 @@ import type { UpdateQueue } from '../packets/update-queue.ts';
 import { ChangeView } from '../table/change-view.ts';
 import type { Context } from '../table/context.ts';
 import type { JournalEntry } from '../table/journal.ts';
-import { isStart } from '../table/mass-start.ts';
 import type { RecordView } from '../table/record-view.ts';
 import type { GossipTicks } from './gossip-ticks.ts';
 import { ROUTE, URGENCY, type UrgentPath } from './urgent-path.ts';
@@ -69,7 +68,7 @@ export class Dissemination {
     const layers = isSelf ? record.layers : members.layers(slot);
     const start = this.#queue.open();
     const end = encodeAliveAgain(kernels.queue.u8, start, record, incarnation, port, ext, layers);
-    this.#stage(start, end, slot, 0, route, change !== undefined && isStart(change));
+    this.#stage(start, end, slot, 0, route);
   }
 
   /**
@@ -88,14 +87,7 @@ export class Dissemination {
     if (route === 0 && !this.#context.scope.isRelay) this.#queue.drop(entry.nameId);
     else if (members.status(slot) === status && members.incarnation(slot) === entry.incarnation) {
       const start = this.#queue.open();
-      this.#stage(
-        start,
-        members.encodeUpdate(kernels.queue.u8, start, slot, entry.accuser),
-        slot,
-        0,
-        route,
-        isStart(entry),
-      );
+      this.#stage(start, members.encodeUpdate(kernels.queue.u8, start, slot, entry.accuser), slot, 0, route);
     }
   }
 
@@ -123,19 +115,19 @@ export class Dissemination {
   }
 
   /** Announces a member that we have heard from, with everything that we know about it. */
-  announceMember(slot: number, route: number = ROUTE.gossip, isOfStart = false): void {
+  announceMember(slot: number, route: number = ROUTE.gossip): void {
     const { kernels, members } = this.#context;
     const start = this.#queue.open();
-    this.#stage(start, members.encodeAlive(kernels.queue.u8, start, slot), slot, 0, route, isOfStart);
+    this.#stage(start, members.encodeAlive(kernels.queue.u8, start, slot), slot, 0, route);
   }
 
   /**
    * If this node forwards urgent updates to a group of members (a slice, see SliceLeaders), sends that group an alive
    * message about the member in `slot`.
    */
-  forwardToSlice(slot: number, isOfStart: boolean): void {
+  forwardToSlice(slot: number): void {
     const route = this.#route(this.#urgent.covers(slot) ? URGENCY.passedOn : URGENCY.none);
-    if ((route & ROUTE.slice) !== 0) this.announceMember(slot, route, isOfStart);
+    if ((route & ROUTE.slice) !== 0) this.announceMember(slot, route);
   }
 
   /**
@@ -253,14 +245,11 @@ export class Dissemination {
    * Sends an encoded update on each route in `route`, and queues it if it is to be gossiped. The update is at [start,
    * end) of the queue's bytes, where `start` is the result of UpdateQueue.open().
    */
-  #stage(start: number, end: number, slot: number, token: number, route: number, isOfStart = false): void {
+  #stage(start: number, end: number, slot: number, token: number, route: number): void {
     const { kernels, members, timers } = this.#context;
     const { u8 } = kernels.queue;
     this.#forward?.pass(slot, u8, start, end);
-    if (
-      this.#urgent.send(timers.nowMs, route, u8.subarray(start, end), slot, isOfStart) &&
-      !this.#isGossiped(slot, route)
-    ) {
+    if (this.#urgent.send(timers.nowMs, route, u8.subarray(start, end), slot) && !this.#isGossiped(slot, route)) {
       this.#unqueue(slot);
       return;
     }

@@ -29,10 +29,10 @@ export interface UrgentPath {
   route(nowMs: number, urgency: number, count?: number): number;
   /**
    * Sends an update about the member in `slot` on the routes other than gossip. Returns false when there is no space for
-   * it. `isStart` is true when the update announces that member's start (see MassStart).
+   * it.
    */
-  send(nowMs: number, route: number, message: Uint8Array, slot: number, isStart: boolean): boolean;
-  /** Takes over the announcement of a new member. Returns false when the caller must route the update itself. */
+  send(nowMs: number, route: number, message: Uint8Array, slot: number): boolean;
+  /** Takes over an update about a member that is new. Returns false when the caller must route the update itself. */
   takeJoin(nowMs: number, slot: number, urgency: number): boolean;
   /** Records `count` joins that we learned of from a member list. It does not announce them: other members do that. */
   noteJoins(nowMs: number, count: number): void;

@@ -59,8 +59,6 @@ export interface LayerCarrier extends ZoneActions {
   sendPlainBroadcast(slot: number, id: string, origin: string, payload: Uint8Array): void;
   /** Spreads a message in two hops (see LayerPort.sendOnSlices()). Here each body begins with the layer's id byte. */
   sendOnSlices(firstHop: Uint8Array | undefined, secondHop: Uint8Array): void;
-  /** See BuiltInPort.holdForSlice(). Here each body begins with the layer's id byte. */
-  holdForSlice: BuiltInPort['holdForSlice'];
   setChecksum(id: number, checksum: number | undefined): void;
   ping(slot: number, report: (nowMs: number, payload: Uint8Array | undefined) => void): void;
   /** Gossips `payload` as a plain memberlist user message. `done` is called after its last retransmission. */
@@ -533,9 +531,6 @@ export class Layers {
       },
       sendOnSlices: (first, second) =>
         this.#carrier.sendOnSlices(first && messageOf(running.kind.id, first), messageOf(running.kind.id, second)),
-      massStart: this.#context.massStart,
-      holdForSlice: (bytes, take) =>
-        this.#carrier.holdForSlice(bytes, (most) => take(most).map((body) => messageOf(running.kind.id, body))),
       setChecksum: this.#carrier.setChecksum,
       sample: (count) => this.#sample(running, count).map((slot) => refs.at(slot)),
       members: () =>

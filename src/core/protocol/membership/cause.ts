@@ -61,6 +61,8 @@ export interface Cause {
   readonly isCorroborated: boolean;
   /** EVIDENCE bits of a dead declaration. */
   readonly evidence: number;
+  /** True for a change to our own row that is not broadcast, because a join list will carry it. */
+  readonly isWithheld: boolean;
 }
 
 /**
@@ -68,8 +70,8 @@ export interface Cause {
  * changes.
  */
 export function causeOf(some: Partial<Cause>): Cause {
-  const { source = SOURCE.packets, token = 0, isCorroborated = false, evidence = 0 } = some;
-  return { source, token, isCorroborated, evidence };
+  const { source = SOURCE.packets, token = 0, isCorroborated = false, evidence = 0, isWithheld = false } = some;
+  return { source, token, isCorroborated, evidence, isWithheld };
 }
 
 /** The Cause of a change that another member has told us about, indexed by SOURCE. */

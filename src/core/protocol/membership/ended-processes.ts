@@ -1,4 +1,3 @@
-import { readStart } from '../../kernels/arenas/profile.ts';
 import type { PacketCodec } from '../../kernels/contract.ts';
 import type { Address } from '../../util/address.ts';
 import { BoundedMap } from '../../util/bounded-map.ts';
@@ -109,12 +108,11 @@ export class EndedProcesses {
     });
   }
 
-  #revivedBy({ kind, status, isRefused, startAt, name, bytes, number }: RecordView): Ended | undefined {
+  #revivedBy({ kind, status, isRefused, startedMs, name, number }: RecordView): Ended | undefined {
     const isAlive = kind === MESSAGE.alive || (kind === MESSAGE.pushPull && status === STATUS.alive);
-    if (!isAlive || isRefused || startAt < 0 || this.#context.members.find(name) >= 0) return undefined;
+    if (!isAlive || isRefused || startedMs === 0 || this.#context.members.find(name) >= 0) return undefined;
     const ended = this.#ended?.get(textOf(name));
-    if (!ended?.isScreened || ended.startedMs !== readStart(bytes, startAt) || number > ended.incarnation)
-      return undefined;
+    if (!ended?.isScreened || ended.startedMs !== startedMs || number > ended.incarnation) return undefined;
     // The member that has started this update has pinged the process already.
     return ended.isCertain || kind === MESSAGE.pushPull ? ended : undefined;
   }

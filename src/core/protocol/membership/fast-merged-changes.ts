@@ -90,10 +90,10 @@ export class FastMergedChanges {
 
   #onAlive(nowMs: number): void {
     const { events, suspicions, updates, urgent, watcher } = this.#parts;
-    const { flags, prevStatus, slot } = entry;
+    const { prevStatus, slot } = entry;
     const urgency = isGone(prevStatus) ? URGENCY.joinPassedOn : URGENCY.passedOn;
     updates.forwardEntry(entry, urgent.covers(slot) ? urgency : URGENCY.none);
-    if (isRefutation(flags)) suspicions.onRefutation(nowMs, prevStatus);
+    if (isRefutation(entry)) suspicions.onRefutation(nowMs, prevStatus);
     events.onAlive(entry);
     watcher.onChange(nowMs, slot);
   }

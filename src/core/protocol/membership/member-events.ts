@@ -1,4 +1,5 @@
 import { CHANGE_FLAG } from '../../kernels/contract.ts';
+import { announcesMaps } from '../../wire/capabilities.ts';
 import { EVIDENCE, EXT, STATUS } from '../../wire/constants.ts';
 import { MEMBER_EVENTS, type MemberEventName, type RowEventName } from '../base/types.ts';
 import type { ChangeView } from '../table/change-view.ts';
@@ -68,7 +69,7 @@ export class MemberEvents {
     if (this.#wanted.dead) this.#report('dead', slot);
   }
 
-  /** Reports a change of only the capability flags or the incarnation of a member. */
+  /** Reports a change of only the capability flags, the offers or the incarnation of a member. */
   onRevised(slot: number, flags = 0): void {
     this.#revise(slot);
     this.#noteStall(slot, flags);
@@ -76,8 +77,7 @@ export class MemberEvents {
 
   #revise(slot: number): void {
     const { members, self } = this.#context;
-    if (self.replicates && (members.ext(slot) & EXT.state) !== 0 && !members.isSelf(slot))
-      this.#report('revised', slot);
+    if (announcesMaps(self.layers) && !members.isSelf(slot)) this.#report('revised', slot);
   }
 
   #noteStall(slot: number, flags: number): void {
@@ -109,7 +109,9 @@ export function isRestart(flags: number): boolean {
 
 /**
  * True when an alive message is a refutation: it is about another member, and reports no join, restart or new metadata.
+ * Nor does it bring new offers of a member that we have not accused.
  */
-export function isRefutation(flags: number): boolean {
-  return (flags & (CHANGE_FLAG.created | CHANGE_FLAG.restarted | CHANGE_FLAG.metaChanged | CHANGE_FLAG.self)) === 0;
+export function isRefutation({ flags, prevStatus }: Change): boolean {
+  const news = CHANGE_FLAG.metaChanged | (prevStatus === STATUS.alive ? CHANGE_FLAG.offersChanged : 0);
+  return (flags & (CHANGE_FLAG.created | CHANGE_FLAG.restarted | CHANGE_FLAG.self | news)) === 0;
 }

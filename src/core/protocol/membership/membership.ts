@@ -13,7 +13,6 @@ import { ChangeView } from '../table/change-view.ts';
 import { addPacket } from '../table/codec-fields.ts';
 import type { Context } from '../table/context.ts';
 import { BURST } from '../table/join-burst.ts';
-import { opensMaps } from '../table/mass-start.ts';
 import { forgetExtensions, RecordView } from '../table/record-view.ts';
 import { hasGoneMembers, listedChanges, mayReap, neededSpace, ownIncarnation } from '../table/table-fields.ts';
 import { growTable, reserveTable } from '../table/table-growth.ts';
@@ -326,8 +325,7 @@ export class Membership {
     // If the flag `stalled` or `state` has changed, forward it now to the members that rely on us for updates (our
     // slice, see SliceLeaders). Waiting for the member's gossip would not work: by then our table has the change, and
     // we forward only what is new.
-    if (((ext ^ known) & (EXT.stalled | EXT.state)) !== 0)
-      this.#updates.forwardToSlice(slot, ((ext ^ known) & EXT.stalled) === 0);
+    if (((ext ^ known) & (EXT.stalled | EXT.state)) !== 0) this.#updates.forwardToSlice(slot);
   }
 
   /**
@@ -460,16 +458,16 @@ export class Membership {
     const { flags, incarnation, kind, prevStatus, slot, status } = change;
     const { stats, unverified, suspicionLog } = this.#context;
     const updates = this.#updates;
-    if (opensMaps(change) && !isStream(cause.source)) this.#context.massStart.note(1);
     const ended = (flags & CHANGE_FLAG.suspicionEnded) !== 0 ? this.suspicions.end(slot) : undefined;
     switch (kind) {
       case CHANGE_KIND.alive:
-        if ((flags & CHANGE_FLAG.self) !== 0) updates.announceSelf(urgency, cause.token);
+        if (cause.isWithheld) this.dropOwnUpdate();
+        else if ((flags & CHANGE_FLAG.self) !== 0) updates.announceSelf(urgency, cause.token);
         else if (isBulk(cause.source) && isGone(prevStatus)) this.#noteListed(nowMs, 1, cause);
         else if (record !== undefined) updates.forwardAlive(record, slot, incarnation, urgency, change);
         if (prevStatus === STATUS.suspect)
           suspicionLog.ended(nowMs, slot, ended, isRestart(flags) ? 'failed' : 'answered');
-        if (isRefutation(flags)) this.suspicions.onRefutation(nowMs, prevStatus);
+        if (isRefutation(change)) this.suspicions.onRefutation(nowMs, prevStatus);
         this.#events.onAlive(change);
         break;
       case CHANGE_KIND.suspect: {

@@ -1,4 +1,3 @@
-import { readStart } from '../../kernels/arenas/profile.ts';
 import { type Address, sameEndpoint } from '../../util/address.ts';
 import { LEAP_MAX, MESSAGE, STATUS } from '../../wire/constants.ts';
 import type { Dissemination } from '../gossip/dissemination.ts';
@@ -63,7 +62,7 @@ export class NameConflicts {
   report(record: RecordView, status: number): void {
     const other = record.address(this.#context.config.address.port);
     const incarnation = this.#incarnationIn(record);
-    const startedMs = record.startAt < 0 ? 0 : readStart(record.bytes, record.startAt);
+    const { startedMs } = record;
     this.#reports.push((nowMs) => this.watcher?.onOwnName(nowMs, other, incarnation, status, startedMs));
   }
 

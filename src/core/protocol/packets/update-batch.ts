@@ -14,13 +14,6 @@ export class UpdateBatch {
   readonly #parts: Uint8Array[] = [];
   #bytes = 0;
 
-  /** The datagrams with these messages, for Outbox.sendEncoded(). */
-  static encoded(outbox: Outbox, messages: readonly Uint8Array[]): Uint8Array[] {
-    const batch = new UpdateBatch();
-    batch.#parts.push(...messages);
-    return batch.encode(outbox);
-  }
-
   get isEmpty(): boolean {
     return this.#parts.length === 0;
   }

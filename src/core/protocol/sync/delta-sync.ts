@@ -2,7 +2,7 @@ import { grownDigestArena } from '../../kernels/arenas/digest.ts';
 import type { Digest } from '../../kernels/contract.ts';
 import { type Address, formatAddress } from '../../util/address.ts';
 import { atOnce, type SlicedTask } from '../../util/sliced-task.ts';
-import { announcesStart } from '../../wire/capabilities.ts';
+import { announcesStart, forwardsOffers } from '../../wire/capabilities.ts';
 import { DIGEST_CELL_BYTES, EXT } from '../../wire/constants.ts';
 import {
   decodeSync,
@@ -70,6 +70,8 @@ export interface Announcement {
   readonly key: Uint32Array;
   readonly salt: number;
   readonly batch: Uint32Array;
+  /** See SYNC_PART.entry. */
+  readonly isEntry: boolean;
   /**
    * The encoded first message of the exchanges that deliver this join list, one per SYNC_VERSION. It holds a summary of
    * our table and the rows of the new members. It is encoded on first use, and reused for the other recipients.
@@ -165,7 +167,7 @@ export class DeltaSync {
     const to = members.address(slot);
     stats.pushPullsStarted++;
     stats.syncsStarted++;
-    const version = announcesStart(members.layers(slot)) ? SYNC_VERSION.withStarts : SYNC_VERSION.plain;
+    const version = versionFor(members.layers(slot));
     const conversation = { with: slot, version, key: announcement.key, salt: announcement.salt };
     const preparation = this.#prepare(conversation, announcement);
     this.#streams.start({
@@ -206,8 +208,8 @@ export class DeltaSync {
    * Creates the announcement of the newly joined members in the slots `batch`. Pass it to exchange() for each
    * recipient, so that the first message is encoded only once.
    */
-  announcement(batch: Uint32Array): Announcement {
-    return { key: this.#key.slice(), salt: this.#context.prng.next(), batch, openings: new Map() };
+  announcement(batch: Uint32Array, isEntry = false): Announcement {
+    return { key: this.#key.slice(), salt: this.#context.prng.next(), batch, isEntry, openings: new Map() };
   }
 
   *#prepare(conversation: Conversation, announcement: Announcement): SlicedTask<void> {
@@ -216,13 +218,16 @@ export class DeltaSync {
     const blocks = yield* this.#rows.encode(announcement.batch, version, LIST_ROWS);
     yield* this.#hashInTurns(conversation);
     if (!announcement.openings.has(version))
-      announcement.openings.set(version, yield* encodeSyncInTurns(this.#open(conversation, blocks)));
+      announcement.openings.set(
+        version,
+        yield* encodeSyncInTurns(this.#open(conversation, blocks, announcement.isEntry)),
+      );
   }
 
   /** Builds the first message of an exchange. The table must already be hashed with this exchange's key and salt. */
-  #open(conversation: Conversation, blocks: readonly Uint8Array[]): SyncMessage {
+  #open(conversation: Conversation, blocks: readonly Uint8Array[], isEntry: boolean): SyncMessage {
     const message = this.#message(1, conversation);
-    if (blocks.length > 0) message.parts |= SYNC_PART.rows;
+    if (blocks.length > 0) message.parts |= SYNC_PART.rows | (isEntry ? SYNC_PART.entry : 0);
     message.blocks = blocks;
     this.#addUserState(message);
     if (message.items >= SKETCH_MEMBERS_MIN) this.#addSketch(message, this.#estimate);
@@ -250,14 +255,16 @@ export class DeltaSync {
     const conversation = own ?? { with: -1, version: message.version, key: message.key, salt: message.salt };
     if (step === 1 && message.blocks.length > 0)
       this.#context.joinBurst.expectLists(timers.nowMs, rowsIn(message.blocks));
-    const merged = yield* this.#rows.merge(message.blocks, conversation.with);
+    const merged = yield* this.#rows.merge(message.blocks, conversation.with, step === 1);
     if (merged.problem !== undefined) return failed(merged.problem);
     const answer = yield* step === 1
       ? this.#answerOpening(message, conversation, merged)
       : this.#answer(message, conversation, merged);
     if (step === 1) {
       stats.pushPullsMerged++;
-      if (merged.heard.length > 0) this.#context.joinBurst.onListMerged(timers.nowMs, merged.heard);
+      const isEntry = (message.parts & SYNC_PART.entry) !== 0;
+      if (merged.heard.length > 0)
+        this.#context.joinBurst.onListMerged(timers.nowMs, merged.heard, merged.better, isEntry);
     }
     if (message.userState.length > 0) config.mergeRemoteState?.(message.userState, false);
     if (answer === undefined || (own !== undefined && answer.parts === 0))
@@ -488,6 +495,11 @@ export class DeltaSync {
     this.#context.stats.syncBytesSent += message.length;
     return message;
   }
+}
+
+function versionFor(layers: number): number {
+  if (forwardsOffers(layers)) return SYNC_VERSION.withOffers;
+  return announcesStart(layers) ? SYNC_VERSION.withStarts : SYNC_VERSION.plain;
 }
 
 function cellsFor(items: number): number {

@@ -261,8 +261,8 @@ export class PushPull {
    * message carries the rows in `batch`, which the member probably lacks. These rows are encoded once for all
    * receivers.
    */
-  listSender(batch: Uint32Array): (nowMs: number, slot: number, done: (nowMs: number) => void) => void {
-    const announcement = this.#sync.announcement(batch);
+  listSender(batch: Uint32Array, isEntry: boolean): (nowMs: number, slot: number, done: ExchangeReport) => void {
+    const announcement = this.#sync.announcement(batch, isEntry);
     return (nowMs, slot, done) => this.exchangeWith(nowMs, slot, done, announcement);
   }
 

@@ -18,18 +18,17 @@ export interface RowBlock {
 }
 
 /**
- * Encodes the rows in slots[first, first + BLOCK_ROWS), or as many as fit into a block. Set `withStarts` to include the
- * members' start times, if the receiver can decode them.
+ * Encodes the rows in slots[first, first + BLOCK_ROWS), or as many as fit into a block. `version` is a SYNC_VERSION.
  */
 export function encodeBlock(
   { sync: { delta }, table }: EngineKernels,
   slots: Uint32Array,
   first: number,
-  withStarts = true,
+  version: number,
 ): RowBlock {
   const count = Math.min(BLOCK_ROWS, slots.length - first);
   if (count > delta.capacity) delta.setArena(grownDeltaArena(delta.arena, { capacity: BLOCK_ROWS }));
-  selectRows(delta, slots.subarray(first, first + count), withStarts);
+  selectRows(delta, slots.subarray(first, first + count), version);
   const used = delta.encode(table, 0, count, delta.blockBytes);
   return { used, bytes: encodedBlock(delta) };
 }

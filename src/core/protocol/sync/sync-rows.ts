@@ -1,7 +1,7 @@
 import { shrinkStateCodec } from '../../kernels/arenas/packet-codec.ts';
 import type { SlicedTask } from '../../util/sliced-task.ts';
 import { REJECT, STATUS } from '../../wire/constants.ts';
-import { rowsIn, SYNC_BYTES_MAX, SYNC_VERSION } from '../../wire/sync-message.ts';
+import { rowsIn, SYNC_BYTES_MAX } from '../../wire/sync-message.ts';
 import { countReject } from '../base/stats.ts';
 import { SOURCE } from '../membership/cause.ts';
 import type { Membership } from '../membership/membership.ts';
@@ -86,17 +86,17 @@ export class SyncRows {
 
   /**
    * Merges blocks of rows into the member table. It validates all blocks before it applies any. `from` is the slot of
-   * the sender, or -1 when the sender is unknown.
+   * the sender, or -1 when the sender is unknown. `isList` is true for a join list.
    */
-  *merge(blocks: readonly Uint8Array[], from: number): SlicedTask<MergedRows> {
+  *merge(blocks: readonly Uint8Array[], from: number, isList: boolean): SlicedTask<MergedRows> {
     const better: number[] = [];
     const heard: number[] = [];
     const { problem, rows } = blocks.length === 0 ? { problem: undefined, rows: 0 } : yield* this.#check(blocks);
     if (problem === undefined) {
-      // Rows of a bulk change are not passed on (see FEW_ROWS). A zone's relay is the exception: it passes on all rows,
-      // because its zone may have no other source of updates about other zones.
+      // Rows of a bulk change are not passed on (see FEW_ROWS). A zone's relay is the exception: it passes on all rows
+      // outside join lists, because its zone may have no other source of updates about other zones.
       const { joinBurst, scope, timers } = this.#context;
-      const isBulk = (rows > FEW_ROWS || joinBurst.phase(timers.nowMs) >= BURST.batched) && !scope.isRelay;
+      const isBulk = (rows > FEW_ROWS || joinBurst.phase(timers.nowMs) >= BURST.batched) && (isList || !scope.isRelay);
       const source = isBulk ? SOURCE.bulk : SOURCE.exchange;
       for (const [i, block] of blocks.entries()) {
         if (i > 0) yield;
@@ -188,12 +188,7 @@ export class SyncRows {
         pausedAt = capacity;
         yield;
       }
-      const { used, bytes } = encodeBlock(
-        kernels,
-        slots.subarray(0, at + blockRows),
-        at,
-        version === SYNC_VERSION.withStarts,
-      );
+      const { used, bytes } = encodeBlock(kernels, slots.subarray(0, at + blockRows), at, version);
       // Any row fits into a block, so this happens only with corrupt memory.
       if (used === 0) break;
       at += used;

@@ -11,8 +11,8 @@ import type { Timers } from '../base/timers.ts';
 import type { GossipEvent, MemberEventName } from '../base/types.ts';
 import type { Host } from '../built-in.ts';
 import type { FarthestMember } from './farthest-member.ts';
+import type { HeartbeatProof } from './heartbeat-proof.ts';
 import type { JoinBurst } from './join-burst.ts';
-import type { MassStart } from './mass-start.ts';
 import type { Scope } from './scope.ts';
 import type { SuspicionLog } from './suspicion-log.ts';
 import type { TableView } from './table-view.ts';
@@ -33,7 +33,7 @@ export interface Context {
   readonly unverified: UnverifiedMembers;
   readonly scope: Scope;
   readonly joinBurst: JoinBurst;
-  readonly massStart: MassStart;
+  readonly heartbeatProof: HeartbeatProof;
   readonly timers: Timers;
   readonly prng: Prng;
   readonly awareness: Awareness;

@@ -47,8 +47,10 @@ export interface JoinBatch {
 }
 
 export interface JoinBurstListener {
-  /** A list with the members in these slots was merged. */
-  onListMerged(nowMs: number, slots: readonly number[]): void;
+  /** A list with the members in these slots was merged. `isEntry`: it enters our zone through us. */
+  onListMerged(nowMs: number, slots: readonly number[], isEntry: boolean): void;
+  /** The others may lack a change of our row that we have sent only to our seed. */
+  onOwnRowOutdated(): void;
   /** The member whose list we awaited has failed or left. */
   onListLost(nowMs: number): void;
 }
@@ -61,6 +63,8 @@ export class JoinBurst {
   expectedMs = Number.NEGATIVE_INFINITY;
   /** The new members that our next join list will announce. Only JoinLists, a part of the fast profile, sets this. */
   batch: JoinBatch | undefined;
+  /** True when only our seed has been told of a change of our row, so that its join list should include that. */
+  hasWithheld = false;
   readonly #members: TableView;
   readonly #listener: JoinBurstListener;
   #settledMs = Number.NEGATIVE_INFINITY;
@@ -90,7 +94,7 @@ export class JoinBurst {
    * our state, and gossips about us.
    */
   onAnnounced(): void {
-    this.#from = undefined;
+    this.#endWait(this.hasWithheld);
   }
 
   /** The slot of the member that we joined through, while we are waiting for its join list; otherwise -1. */
@@ -124,9 +128,17 @@ export class JoinBurst {
     this.expectedMs = nowMs + EXPECTED_MS + MEMBER_MS * Math.min(members, MEMBERS_MAX);
   }
 
-  onListMerged(nowMs: number, slots: readonly number[]): void {
+  /** `better` are the slots of the list's members of which we have newer rows. */
+  onListMerged(nowMs: number, slots: readonly number[], better: readonly number[], isEntry: boolean): void {
+    const { selfSlot } = this.#members;
+    this.#endWait(this.hasWithheld && (better.includes(selfSlot) || !slots.includes(selfSlot)));
+    this.#listener.onListMerged(nowMs, slots, isEntry);
+  }
+
+  #endWait(isOutdated: boolean): void {
     this.#from = undefined;
-    this.#listener.onListMerged(nowMs, slots);
+    this.hasWithheld = false;
+    if (isOutdated) this.#listener.onOwnRowOutdated();
   }
 
   /** Call this when a member has failed or left. */

@@ -1,3 +1,4 @@
+import { isStartField, readStart } from '../../kernels/arenas/profile.ts';
 import type { PacketCodec } from '../../kernels/contract.ts';
 import { RECORD, RECORD_FLAG } from '../../kernels/layout.ts';
 import type { Address } from '../../util/address.ts';
@@ -138,8 +139,16 @@ export class RecordView implements AliveParts {
   get nodeLength(): number {
     return this.#word(RECORD.nameOffset + 4);
   }
-  get startAt(): number {
-    return this.fromLength === START_BYTES && announcesStart(this.layers) ? this.fromAt : -1;
+  get startFieldLength(): number {
+    const { fromLength } = this;
+    return announcesStart(this.layers) && isStartField(this.bytes, this.fromAt, fromLength, this.nodeLength)
+      ? fromLength
+      : 0;
+  }
+  /** 0 when the record has no start time. */
+  get startedMs(): number {
+    const length = this.startFieldLength;
+    return length === 0 ? 0 : readStart(this.bytes, this.fromAt + length - START_BYTES);
   }
   get vsnAt(): number {
     return this.#at + RECORD.vsn;

@@ -28,10 +28,10 @@ export function unmatchedNames({ u32, namesOffset }: Digest): Uint32Array {
   return u32.slice(namesOffset >>> 2, (namesOffset >>> 2) + (u32[DIGEST.unmatched >>> 2] as number));
 }
 
-/** Sets the input of Delta.encode(): the slots of the rows to encode, and whether to include their start times. */
-export function selectRows({ u32, slotsOffset }: Delta, slots: Uint32Array, withStarts: boolean): void {
+/** Sets the input of Delta.encode(): the slots of the rows to encode, and the SYNC_VERSION. */
+export function selectRows({ u32, slotsOffset }: Delta, slots: Uint32Array, version: number): void {
   u32.set(slots, slotsOffset >>> 2);
-  u32[DELTA.writesStarts >>> 2] = withStarts ? 1 : 0;
+  u32[DELTA.version >>> 2] = version;
 }
 
 /** A copy of the block that encode() has written. */

@@ -1,11 +1,11 @@
 import { internerEntry } from '../../kernels/arenas/interner.ts';
-import { metaAt, metaEnd, startOf } from '../../kernels/arenas/profile.ts';
+import { metaAt, metaEnd, offersLength, startOf } from '../../kernels/arenas/profile.ts';
 import { type Arena, type EngineKernels, PROFILE } from '../../kernels/contract.ts';
 import { HEADER, INTERNER, INTERNER_ENTRY, ROW, ROW_FLAG, TABLE } from '../../kernels/layout.ts';
 import { type Address, plainIp, sameHost } from '../../util/address.ts';
 import { latin1 } from '../../util/bytes.ts';
 import { FixedWindow } from '../../util/rate-limit.ts';
-import { acceptsWatches, announcesMaps, repairsItself } from '../../wire/capabilities.ts';
+import { acceptsWatches, announcesMaps, forwardsOffers, repairsItself } from '../../wire/capabilities.ts';
 import { EVIDENCE, EXT, STATUS, type Status } from '../../wire/constants.ts';
 import { encodeAlive, encodeDead } from '../../wire/messages.ts';
 import type { MemberInfo } from '../base/types.ts';
@@ -207,6 +207,7 @@ export class TableView {
       ext: this.ext(slot),
       layers: this.layers(slot),
       startedMs: this.startedMs(slot),
+      offers: this.#offers(slot),
     });
   }
 
@@ -303,6 +304,17 @@ export class TableView {
     return at === 0 ? 0 : startOf(profiles.u8, at, stringLength(profiles, id));
   }
 
+  /** A copy of the offers in the member's row. */
+  #offers(slot: number): Uint8Array {
+    const { profiles } = this.#kernels;
+    const id = this.#row(slot, ROW.profileId);
+    const [at, length] = [stringOffset(profiles, id), stringLength(profiles, id)];
+    const count = at === 0 ? 0 : offersLength(profiles.u8, at, length);
+    if (count === 0) return NO_META;
+    const start = metaEnd(profiles.u8, at, length);
+    return profiles.u8.slice(start, start + count);
+  }
+
   /** A copy of everything that we know about a member. */
   info(slot: number, name = this.name(slot)): MemberInfo {
     const { u8, u32 } = this.#kernels.table;
@@ -324,6 +336,8 @@ export class TableView {
       vsn,
       statusSinceMs: this.statusSinceMs(slot),
       startedMs: this.startedMs(slot),
+      offers: this.textOf(this.#offers(slot)),
+      forwardsOffers: forwardsOffers(this.layers(slot)),
     };
   }
 

@@ -8,15 +8,21 @@ import type { Zones } from './zones.ts';
 /** Pause between two packets to the same relay, ms. Updates in the meantime are sent together. */
 const PAUSE_MS = 20;
 /**
- * The token bucket of a relay: messages per second, and the burst size. The limit keeps a flood in one zone from
+ * The token buckets of a relay: messages per second, and the burst size. The limit keeps a flood in one zone from
  * reaching the other zones. They learn of the dropped updates with the next state exchange.
  */
-const MESSAGES_PER_SECOND = 200;
+const MESSAGES_PER_SECOND = 1000;
 const MESSAGES_AT_ONCE = 2000;
 /** Each update goes to this many relays in every other zone. A different relay of our zone sends each copy. */
 const COPIES = 2;
 /** A relay's failure is normally known within this time, ms. */
 const DETECTION_MS = 1000;
+
+/** The tokens left in a bucket, and when they were counted. */
+interface Bucket {
+  left: number;
+  leftMs: number;
+}
 
 /**
  * Forwards our zone's updates to the other zones. The relays share the work: a hash of the name of the update's subject
@@ -32,9 +38,9 @@ export class ZoneUpdates {
   /** The updates that were sent last, by receiver, with the time and with our zone's relays at that time. */
   #last: { batches: Map<number, UpdateBatch>; atMs: number; relays: readonly number[] } | undefined;
   #isPaused = false;
-  /** The tokens left in the bucket, and when they were counted. */
-  #left = MESSAGES_AT_ONCE;
-  #leftMs = 0;
+  /** Deaths have a bucket of their own, so that frequent changes of offers never delay them. */
+  readonly #alive: Bucket = { left: MESSAGES_AT_ONCE, leftMs: 0 };
+  readonly #dead: Bucket = { left: MESSAGES_AT_ONCE, leftMs: 0 };
 
   constructor(context: Context, outbox: Outbox, zones: Zones) {
     this.#context = context;
@@ -53,8 +59,9 @@ export class ZoneUpdates {
     if (bytes[start] === MESSAGE.suspect || !this.#zones.has(slot)) return;
     const ours = this.#zones.relays(this.#zones.own);
     const rank = ours.indexOf(members.selfSlot);
-    if (rank < 0 || !this.#mayPass(timers.nowMs)) return;
-    if (bytes[start] === MESSAGE.dead) this.#repeatIfRelay(timers.nowMs, slot);
+    const isDeath = bytes[start] === MESSAGE.dead;
+    if (rank < 0 || !this.#mayPass(timers.nowMs, isDeath ? this.#dead : this.#alive)) return;
+    if (isDeath) this.#repeatIfRelay(timers.nowMs, slot);
     const first = members.ringPosition(slot);
     for (const theirs of this.#zones.others().values()) {
       for (let copy = 0; copy < Math.min(COPIES, Math.max(ours.length, theirs.length)); copy++) {
@@ -76,15 +83,15 @@ export class ZoneUpdates {
     this.#last = undefined;
   }
 
-  #mayPass(nowMs: number): boolean {
-    const earned = ((nowMs - this.#leftMs) / 1000) * MESSAGES_PER_SECOND;
-    this.#left = Math.min(MESSAGES_AT_ONCE, this.#left + earned);
-    this.#leftMs = nowMs;
-    if (this.#left < 1) {
+  #mayPass(nowMs: number, bucket: Bucket): boolean {
+    const earned = ((nowMs - bucket.leftMs) / 1000) * MESSAGES_PER_SECOND;
+    bucket.left = Math.min(MESSAGES_AT_ONCE, bucket.left + earned);
+    bucket.leftMs = nowMs;
+    if (bucket.left < 1) {
       this.#context.stats.zoneNewsHeld++;
       return false;
     }
-    this.#left--;
+    bucket.left--;
     return true;
   }
 

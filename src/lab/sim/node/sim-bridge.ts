@@ -1,4 +1,4 @@
-import { Groups, openRegistry } from '../../../cluster/api/large-parts.ts';
+import { Groups, openOffers, openRegistry } from '../../../cluster/api/large-parts.ts';
 import { ATTACH } from '../../../cluster/bridge/attachment.ts';
 import type {
   Bridge,
@@ -45,7 +45,7 @@ export function openCluster(node: SimNode, environment: NodeEnvironment, driveMa
     clock: environment.clock,
     lastingClock: environment.lastingClock,
     logger: node.logger,
-    largeParts: { Groups, openRegistry },
+    largeParts: { Groups, openOffers, openRegistry },
     openBridge: (sink) => {
       const bridge = new SimBridge(node, environment, sink);
       node.link = bridge;
