@@ -99,9 +99,8 @@ export class MapDriver {
     this.#updatePeers();
   }
 
-  /** Receives a map replication message from another member. `roundTripMs` is set in a mass start. */
-  receive(from: string, bytes: Uint8Array, roundTripMs?: number): void {
-    this.#replicator.massStart.note(roundTripMs);
+  /** Receives a map replication message from another member. */
+  receive(from: string, bytes: Uint8Array): void {
     this.#replicator.receive(this.#now(), from, bytes);
   }
 

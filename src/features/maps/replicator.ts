@@ -17,7 +17,6 @@ import { ReplicatedMap } from './replicated-map.ts';
 import { BODY, isLaterKind, RECORDS } from './replication/body.ts';
 import { ClusterClock } from './replication/cluster-clock.ts';
 import type { HandoverOutcome } from './replication/exchange/handover.ts';
-import { MassStartHint } from './replication/mass-start-hint.ts';
 import {
   DIRECTORY,
   DIRECTORY_LIMITS,
@@ -129,7 +128,6 @@ interface OpenMap {
  * sends what poll() returns. The same code runs on sockets and in simulations.
  */
 export class Replicator {
-  readonly massStart = new MassStartHint();
   readonly #options: ReplicatorOptions;
   readonly #maps = new Map<string, OpenMap>();
   /** The same maps, by the id of their checksums. Two names may have the same id. */
@@ -171,7 +169,6 @@ export class Replicator {
     this.#clock = new ClusterClock(
       {
         ...options,
-        patienceMs: () => this.massStart.roundTripMs,
         ask: (to, body) => this.#note(to, NOTE.clockRequest, body),
         doubted: () => {
           for (const { replica } of this.#touchAll()) replica.store.restamper.doubt();
@@ -313,12 +310,11 @@ export class Replicator {
         announced,
         isStandby: (member) => this.#directory?.isStandby(member, name) === true,
         slowdownMax,
-        massStart: this.massStart,
         admit,
         pushWindow: this.#pushWindow,
         budget: this.#budget,
       },
-      { ...options, isBuiltIn, isRegistry: name === SERVICES_MAP },
+      { ...options, isBuiltIn },
       // A map that is opened again must not repeat the ids of its exchanges, which the other members remember.
       new Prng(((this.#options.seed ^ hash(seed)) + this.#closes) >>> 0),
       (peers, kind, body, isReliable, sent, isDense) => {

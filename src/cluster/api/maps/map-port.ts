@@ -63,7 +63,7 @@ export class MapPort {
   }
 
   receive(event: MapEvent, from: string, payload: Uint8Array): void {
-    if (event.type === 'mapMessage') this.driver.receive(from, payload, event.roundTripMs);
+    if (event.type === 'mapMessage') this.driver.receive(from, payload);
     else if (event.type === 'mapDiffers') this.driver.repair(from || undefined, event.id);
     else {
       const done = this.#awaited.get(event.id);

@@ -12,7 +12,7 @@
  *                 count, (place, time of the last deletion) ...; none when the checksums are equal
  *   endsWanted    owners whose end the sender has not seen (owner-expiry.ts)
  *   ends          when these owners have ended
- *   forwarded     as rumors, for the receiver to send to all (spreader.ts)
+ *   forwarded     as rumors, for the receiver to send to all; only a member of 0.8.0 sends it
  *
  *   entries       count, (writer, sequence and time as differences, counter, kind u8: 0 value, 1 tombstone,
  *                 length and key, length and value) ...

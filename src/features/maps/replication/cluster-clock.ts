@@ -33,8 +33,6 @@ export interface ClusterClockPort {
   now(): number;
   /** The machine's clock, ms since 1970. */
   wallMs(): number;
-  /** The shortest time to wait for an answer, ms. */
-  patienceMs?(): number;
   ask(to: string, body: Uint8Array): void;
   /** Called when tick() has become due earlier than before. */
   wake(): void;
@@ -63,7 +61,6 @@ interface Vote {
   readonly voters: readonly string[];
   readonly ballots: Map<string, Ballot>;
   tries: number;
-  askedMs: number;
 }
 
 /**
@@ -173,11 +170,8 @@ export class ClusterClock {
   tick(nowMs: number): void {
     this.wallMs();
     if (nowMs < this.dueMs) return;
-    this.#vote ??= { voters: this.#drawVoters(), ballots: new Map(), tries: 0, askedMs: Number.NEGATIVE_INFINITY };
+    this.#vote ??= { voters: this.#drawVoters(), ballots: new Map(), tries: 0 };
     const vote = this.#vote;
-    this.dueMs = Math.max(this.dueMs, vote.askedMs + (this.#port.patienceMs?.() ?? 0));
-    if (nowMs < this.dueMs) return;
-    vote.askedMs = nowMs;
     if (vote.voters.length === 0 || vote.tries++ >= TRIES) {
       this.#decide(nowMs, vote);
       return;

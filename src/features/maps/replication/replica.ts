@@ -22,7 +22,6 @@ import {
 import { HANDOVER_MS_MAX, Handover, type HandoverRequest } from './exchange/handover.ts';
 import { InitialSync, type Synced } from './exchange/initial-sync.ts';
 import { MissedRecords } from './exchange/missed-records.ts';
-import type { MassStartHint } from './mass-start-hint.ts';
 import { OwnerExpiry } from './owner-expiry.ts';
 import { isReachable, type Peer } from './peers/peers.ts';
 import { type Announced, isFirst, ReplicaPeers } from './peers/replica-peers.ts';
@@ -73,7 +72,6 @@ export interface ReplicaNode {
   slowdownMax(): number;
   /** Runs an exchange that nobody waits for, now or when it is its turn (see PeerGate). */
   admit(peer: string, start: (nowMs: number, done: () => void) => void): void;
-  readonly massStart: MassStartHint;
   readonly pushWindow: PushWindow;
   readonly budget: SendBudget;
 }
@@ -133,7 +131,6 @@ export class Replica {
   readonly #slowdownMax: () => number;
   /** True when one side of an exchange with this member is an agent's replica, which never has the map's secret. */
   readonly #isKeyless: (peer: string) => boolean;
-  readonly #massStart: MassStartHint;
   readonly #admit: ReplicaNode['admit'];
   readonly #pushWindow: PushWindow;
   #collectedMs: number;
@@ -149,7 +146,7 @@ export class Replica {
   constructor(
     nowMs: number,
     store: MapStore,
-    { clock, peers, announced, isStandby, slowdownMax, admit, massStart, pushWindow, budget }: ReplicaNode,
+    { clock, peers, announced, isStandby, slowdownMax, admit, pushWindow, budget }: ReplicaNode,
     options: ReplicaOptions,
     prng: Prng,
     send: Send,
@@ -162,13 +159,11 @@ export class Replica {
     this.#slowdownMax = slowdownMax;
     this.#isKeyless = (peer) => isStandby(peer) || isStandby(store.node);
     this.#admit = admit;
-    this.#massStart = massStart;
     this.#pushWindow = pushWindow;
     this.spreader = new Spreader(nowMs, store, this.#replicaPeers, options, prng, {
       send: (to, kind, packet) => this.#say(to, kind, packet, false),
       push: (to, build, sent) => this.#push(to, build, sent),
       budget,
-      massStart,
       overflowed: () => this.#schedule.soon(),
       compare: (atMs, peer) => this.exchange(atMs, peer),
     });
@@ -176,7 +171,6 @@ export class Replica {
       store,
       packetBytes: options.packetBytes,
       random: () => prng.unit(),
-      patienceMs: () => massStart.roundTripMs,
       rivalOf: (source, race) => this.#rivalOf(source, race),
       isKeyless: this.#isKeyless,
       send: (to, body, isReliable, ticket, isDense) => {
@@ -559,10 +553,6 @@ export class Replica {
 
   /** A new replica must not stay empty for a whole interval because its first partner has just failed. */
   #exchangeFirst(nowMs: number, drawn: string): void {
-    if (this.#exchanges.hasProgressed(nowMs, 4 * this.#massStart.roundTripMs)) {
-      this.#schedule.retryUnlessComplete(nowMs);
-      return;
-    }
     const isStalled = (name: string): boolean =>
       this.#exchanges.hasExchangeWith(name) && nowMs - this.#exchanges.activeMs(name) >= STALLED_MS;
     const peer = (isStalled(drawn) && this.#replicaPeers.names.find((name) => !isStalled(name))) || drawn;

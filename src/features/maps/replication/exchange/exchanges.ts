@@ -127,8 +127,6 @@ export interface ExchangeOptions {
   /** Chooses the member that races with a download from `source`, and how to open that exchange (see SourceRace). */
   readonly rivalOf?: (source: string, race: number) => [peer: string, opening: Opening] | undefined;
   readonly random: () => number;
-  /** The shortest time to wait for an answer, ms. */
-  readonly patienceMs?: () => number;
 }
 
 /**
@@ -171,11 +169,6 @@ export class Exchanges {
   /** True while any exchange with this member runs, including one that the member has opened. */
   isExchanging(peer: string): boolean {
     return [...this.#exchanges.values()].some((exchange) => exchange.peer === peer);
-  }
-
-  /** True when an exchange that we have opened has made progress in the last `ms`. */
-  hasProgressed(nowMs: number, ms: number): boolean {
-    return [...this.#exchanges.values()].some(({ isOpener, touchedMs }) => isOpener && nowMs - touchedMs < ms);
   }
 
   get hasWork(): boolean {
@@ -291,7 +284,7 @@ export class Exchanges {
       if (!isLive(exchange.peer)) this.#end(nowMs, exchange, 'the other side has gone');
       else if (nowMs - exchange.touchedMs > SILENCE_MS) this.#end(nowMs, exchange, 'no answer');
       else {
-        const packet = exchange.retransmission.poll(nowMs, this.#options.random, this.#options.patienceMs?.());
+        const packet = exchange.retransmission.poll(nowMs, this.#options.random);
         if (packet) this.#options.repeat?.(exchange.peer, packet);
       }
     }

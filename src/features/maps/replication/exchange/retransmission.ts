@@ -23,7 +23,6 @@ export class Retransmission {
   #number = 0;
   #last: Uint8Array | undefined;
   #transmissions = 0;
-  #sentMs = 0;
   /** True while we send our turn's messages over streams, and no answer has come. */
   #isStreaming = false;
   /** The number of the other side's last packet, 0 = none; undefined before its first message. */
@@ -43,7 +42,6 @@ export class Retransmission {
     this.#isStreaming = false;
     this.#last = packet;
     this.#transmissions = 1;
-    this.#sentMs = nowMs;
     this.dueMs = nowMs + TIMEOUT.firstMs;
   }
 
@@ -59,11 +57,9 @@ export class Retransmission {
     if (this.#isStreaming) this.sentPacket(nowMs, reminder);
   }
 
-  /** Returns the packet that is to be sent again now, if any. No timeout is shorter than `patienceMs`. */
-  poll(nowMs: number, random: () => number, patienceMs = 0): Uint8Array | undefined {
-    if (nowMs >= this.dueMs) this.dueMs = Math.max(this.dueMs, this.#sentMs + patienceMs);
+  /** Returns the packet that is to be sent again now, if any. */
+  poll(nowMs: number, random: () => number): Uint8Array | undefined {
     if (nowMs < this.dueMs) return undefined;
-    this.#sentMs = nowMs;
     this.dueMs = nowMs + backoffMs(TIMEOUT, ++this.#transmissions, random());
     return this.#last;
   }

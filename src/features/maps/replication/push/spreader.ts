@@ -5,9 +5,7 @@ import type { MapStore } from '../../store/map-store.ts';
 import { KEY_SPACE, nodeOf } from '../../store/record.ts';
 import type { Arrival } from '../../store/store-types.ts';
 import { BODY, RECORDS } from '../body.ts';
-import type { MassStartHint } from '../mass-start-hint.ts';
 import { isFirst, type ReplicaPeers } from '../peers/replica-peers.ts';
-import { HubRoute } from './hub-route.ts';
 import { PushLog, type PushPort } from './push-log.ts';
 import { isSentByName, RecordRumors } from './rumors.ts';
 import type { SendBudget } from './send-budget.ts';
@@ -41,8 +39,6 @@ const REMOTE_COPIES = 2;
 export const LAST_COPIES = 3;
 /** How long a new record gets to spread in the other zones before we compare the map with them, ms. */
 const REMOTE_MS = 600;
-/** A record that was written this long before we opened the map is left to the members that had it open, ms. */
-const EARLIER_MS = 2000;
 
 export interface SpreaderOptions {
   /** The pause between anti-entropy exchanges, ms. With 0, this node starts none. */
@@ -51,26 +47,42 @@ export interface SpreaderOptions {
   readonly gossipMs: number;
   readonly fanout: number;
   readonly packetBytes: number;
-  /** True for the registry's map, whose first records slice leaders hold in a mass start. */
-  readonly isRegistry?: boolean;
 }
 
 interface SpreaderPort extends PushPort {
   readonly budget: SendBudget;
-  readonly massStart: MassStartHint;
-  /** Sends a packet to these members, and must copy it. `kind` is BODY.rumors, BODY.forwarded or RECORDS. */
+  /** Sends a packet to these members, and must copy it. `kind` is BODY.rumors or RECORDS. */
   send(to: readonly string[], kind: number, packet: Uint8Array): void;
   /** Starts an anti-entropy exchange with `peer`. */
   compare(nowMs: number, peer: string): void;
 }
 
+/** How a record reaches the other members of our zone. See Spreader. */
+type Route = 'once' | 'push' | 'gossip' | 'lateGossip' | 'none';
+
 /**
- * Sends the new records of a map to other members, in one of two ways. If the heartbeats between ring neighbours carry
- * the map's checksum, a missed record is detected and repaired. The record's origin then sends it to each member only
- * once (docs/internals/maps.md). Otherwise every member gossips the record.
+ * Sends the new records of a map to other members (docs/internals/maps.md). Within our zone, a record takes the first
+ * of these routes that fits. It is *ours to spread* if no other member of the zone has it.
  *
- * In both cases, a packet is encoded once for all its receivers. Records go out once per gossip interval, or at once
- * while the receivers are few and the SendBudget lasts.
+ *   the record                                       route        how
+ *   came in a download                               none         the others have it, or download it too (*)
+ *   is in a map that the ring does not repair        gossip       every member sends it to a few random ones
+ *   is ours to spread, to at most DIRECT_MAX members
+ *     and is large or part of a burst                push         over TCP to each member (PushLog)
+ *     otherwise                                      once         in a packet to each member
+ *   is ours to spread, to more members
+ *     and is large                                   gossip       by name, so that not all fetch it from us
+ *     otherwise                                      once         in a packet through the slice leaders
+ *   came in an exchange with its writer              lateGossip   the writer may have reached nobody, or be about to
+ *   came by gossip                                   gossip
+ *   came in any other way                            none
+ *
+ *   (*) unless it is ours to spread in a large zone, whose slice leaders are faster
+ *
+ * Besides, the writer of a record sends REMOTE_COPIES of it to each other zone.
+ *
+ * A packet is encoded once for all its receivers. Each route sends once per gossip interval. Direct sends and the first
+ * copy for another zone go out at once, as long as the SendBudget lasts.
  */
 export class Spreader {
   readonly #store: MapStore;
@@ -81,10 +93,6 @@ export class Spreader {
   readonly pushes: PushLog;
   readonly #once: RecordRumors;
   readonly #gossip: RecordRumors;
-  /** Other members' first records for the slice leaders. They are not paced, so that they never delay our own. */
-  readonly #rescued: RecordRumors;
-  readonly #openedWallMs: number;
-  readonly #hub: HubRoute;
   /** Our records that no other zone has been sent yet, and the copies that each zone is still to get. */
   readonly #unshared: RecordRumors;
   readonly #remoteZones = new Map<string, RecordRumors>();
@@ -126,9 +134,6 @@ export class Spreader {
     this.#unshared = new RecordRumors(store);
     this.#once = new RecordRumors(store);
     this.#gossip = new RecordRumors(store);
-    this.#rescued = new RecordRumors(store);
-    this.#openedWallMs = store.wallMs;
-    this.#hub = new HubRoute(store.node, peers, options.gossipMs);
   }
 
   get waiting(): number {
@@ -156,21 +161,40 @@ export class Spreader {
   add(slot: number, isOrigin: boolean, arrival?: Arrival, entry = this.#store.read(slot)): void {
     const writer = nodeOf(entry.writer);
     const isOurs = isOrigin || writer === this.#store.node;
-    this.#hub.confirm(slot);
-    if (arrival?.by === 'slices' || arrival?.by === 'forward') this.#hub.noteWriter(arrival.nowMs, writer);
-    // The writer of a record sends it to the other zones itself. Each zone gets REMOTE_COPIES copies, in case one is
-    // lost.
     if (isOurs && this.#remoteZones.size > 0) this.#unshared.add(slot, 1);
     this.#planComparison(writer);
     if (this.#peers.near.size === 0) return;
-    const isForAll = isOrigin || (arrival !== undefined && this.#isFromOutside(arrival, writer));
-    // The other members have the records of a download already, or get them in the same way (MissedRecords). Only a
-    // large zone gets those of another zone sooner through its slice leaders.
-    if (arrival?.isDownload && this.#options.intervalMs > 0 && (this.isDirect || !isForAll)) return;
-    if (!this.isRepaired) this.#addGossip(slot, isOurs);
-    else if (isForAll) this.#addForAll(slot, entry, isOurs);
-    else if (arrival?.by === 'exchange' && arrival.peer === writer) this.#rescue(arrival.nowMs, slot, entry);
-    else if (arrival?.by === 'gossip' && !this.#isHeldByLeaders(entry)) this.#addGossip(slot, false);
+    switch (this.#routeOf(entry, writer, isOrigin, arrival)) {
+      case 'once':
+        if (!this.#once.add(slot, 1)) this.#port.overflowed();
+        break;
+      case 'push':
+        if (this.#once.waiting > 0) for (const earlier of this.#once.take()) this.pushes.add(earlier);
+        this.pushes.add(slot);
+        break;
+      case 'gossip':
+        this.#addGossip(slot, isOurs);
+        break;
+      case 'lateGossip':
+        if (this.#gossip.waiting === 0) this.#gossipMs = (arrival as Arrival).nowMs + 2 * this.#options.gossipMs;
+        this.#addGossip(slot, false);
+        break;
+      default:
+    }
+  }
+
+  /** The table in the class comment. */
+  #routeOf(entry: StateEntry, writer: string, isOrigin: boolean, arrival: Arrival | undefined): Route {
+    const isOursToSpread = isOrigin || (arrival !== undefined && this.#isFromOutside(arrival, writer));
+    if (arrival?.isDownload && this.#options.intervalMs > 0 && (this.isDirect || !isOursToSpread)) return 'none';
+    if (!this.isRepaired) return 'gossip';
+    if (isOursToSpread) {
+      const isLarge = isSentByName(entry, this.#options.packetBytes);
+      if (!this.isDirect) return isLarge ? 'gossip' : 'once';
+      return isLarge || this.#once.waiting >= BURST_RECORDS || this.pushes.waiting > 0 ? 'push' : 'once';
+    }
+    if (arrival?.by === 'exchange' && arrival.peer === writer) return 'lateGossip';
+    return arrival?.by === 'gossip' ? 'gossip' : 'none';
   }
 
   /**
@@ -181,7 +205,6 @@ export class Spreader {
     if (!this.isRepaired) return;
     this.#gossip.delete(slot);
     this.#once.delete(slot);
-    this.#hub.confirm(slot);
   }
 
   /** Keeps a queue for each receiver and each other zone. Call it when the peers have changed. */
@@ -235,9 +258,8 @@ export class Spreader {
 
   /** When tick() is due. */
   get dueMs(): number {
-    if (this.#rescued.waiting > 0) return 0;
     const gossipMs = this.#gossip.waiting > 0 ? this.#gossipMs : Number.POSITIVE_INFINITY;
-    return Math.min(this.#onceDueMs, this.#remoteDueMs, gossipMs, this.#compareMs ?? 0, this.#hub.dueMs);
+    return Math.min(this.#onceDueMs, this.#remoteDueMs, gossipMs, this.#compareMs ?? 0);
   }
 
   get #onceDueMs(): number {
@@ -252,13 +274,12 @@ export class Spreader {
 
   /** When records may next be sent ahead of the gossip interval. */
   get #earlyMs(): number {
-    return Math.max(this.#firstMs, this.#port.budget.dueMs, this.#hub.busyUntilMs);
+    return Math.max(this.#firstMs, this.#port.budget.dueMs);
   }
 
   tick(nowMs: number): void {
     const { fanout, gossipMs } = this.#options;
     const { near, remoteZones } = this.#peers;
-    for (const slot of this.#hub.takeOverdue(nowMs)) if (this.#store.table.has(slot)) this.#addOnce(slot);
     this.#compareMs ??= nowMs + REMOTE_MS;
     if (nowMs >= this.#compareMs) {
       this.#compareMs = Number.POSITIVE_INFINITY;
@@ -266,7 +287,6 @@ export class Spreader {
         for (const peer of zone.draw(this.#prng, 1)) this.#port.compare(nowMs, peer);
     }
     if (nowMs >= this.#onceDueMs) this.#sendOnce(nowMs);
-    if (this.#rescued.waiting > 0) this.#sendRecords(this.#rescued, SLICES, RECORDS);
     if (nowMs >= this.#remoteDueMs) this.#sendRemote(nowMs);
     if (nowMs < this.#gossipMs || this.#gossip.waiting === 0) return;
     this.#gossipMs = nowMs + gossipMs;
@@ -274,43 +294,13 @@ export class Spreader {
     if (this.#gossip.waiting > 0) this.#sendRumors(this.#gossip, near.draw(this.#prng, fanout));
   }
 
-  /** Queues a record that no other member of our zone has. */
-  #addForAll(slot: number, entry: StateEntry, isOurs: boolean): void {
-    const isLarge = isSentByName(entry, this.#options.packetBytes);
-    if (this.isDirect && (isLarge || this.#once.waiting >= BURST_RECORDS || this.pushes.waiting > 0)) {
-      if (this.#once.waiting > 0) for (const earlier of this.#once.take()) this.pushes.add(earlier);
-      this.pushes.add(slot);
-    }
-    // Slice leaders forward only packets. If they carried the record's name, all members would fetch it from us.
-    else if (isLarge) this.#addGossip(slot, isOurs);
-    else this.#addOnce(slot);
-  }
-
-  /** Spreads a record that an exchange has brought from its writer, whose own rumors may have reached nobody. */
-  #rescue(nowMs: number, slot: number, entry: StateEntry): void {
-    if (this.#isHeldByLeaders(entry)) {
-      // The copy of an old record would make the leaders take its writer for a new one, and hold its next change.
-      const isOld = entry.timeMs < this.#openedWallMs - EARLIER_MS;
-      if (!isOld && !this.#rescued.add(slot, 1)) this.#port.overflowed();
-      return;
-    }
-    // Gossip only after a delay, because the writer may still be about to send the record.
-    if (this.#gossip.waiting === 0) this.#gossipMs = nowMs + 2 * this.#options.gossipMs;
-    this.#addGossip(slot, false);
-  }
-
-  #addOnce(slot: number): void {
-    if (!this.#once.add(slot, 1)) this.#port.overflowed();
-  }
-
   #sendOnce(nowMs: number): void {
     const { near } = this.#peers;
-    const hub = this.isDirect ? this.#hub.choose(nowMs) : undefined;
-    if (hub !== undefined) this.#hub.expect(nowMs, this.#once.slots());
-    const to = hub !== undefined ? [hub] : this.isDirect ? near.names : SLICES;
+    const to = this.isDirect ? near.names : SLICES;
     if (this.pushes.waiting > 0) this.pushes.release(near.names);
-    this.#sendRecords(this.#once, to, hub === undefined ? RECORDS : BODY.forwarded);
-    if (nowMs < this.#onceMs) this.#spend(nowMs, near.size);
+    this.#once.pack(this.#options.packetBytes, PACKETS_MAX, SLICES, (_, packet) => this.#port.send(to, RECORDS, packet));
+    // An early send adds one packet per receiver, because the full ones would have been sent anyway.
+    if (nowMs < this.#onceMs) this.#port.budget.spend(nowMs, near.size);
     this.#onceMs = nowMs + this.#options.gossipMs;
   }
 
@@ -326,17 +316,9 @@ export class Spreader {
       if (!peers || now.waiting === 0) continue;
       this.#sendRumors(now, peers.draw(this.#prng, 1));
       if (!isEarly) continue;
-      this.#spend(nowMs, peers.size);
+      this.#port.budget.spend(nowMs, peers.size);
       for (const slot of slots) later.add(slot, REMOTE_COPIES - 1);
     }
-  }
-
-  /**
-   * An early send adds one packet per receiver, because the full ones would have been sent anyway. The writers of a map
-   * share one budget, because each of them receives the packets of all others.
-   */
-  #spend(nowMs: number, receivers: number): void {
-    this.#port.budget.spend(nowMs, receivers * (1 + this.#hub.writers(nowMs)));
   }
 
   /**
@@ -350,8 +332,8 @@ export class Spreader {
   }
 
   /**
-   * True when we have to spread a record in our zone. That is so when it was forwarded to us as the hub (hub-route.ts),
-   * or came from another zone.
+   * True when we have to spread a record in our zone. That is so when it came from another zone, or from a busy writer
+   * of 0.8.0, which sends its records only to the first member by name.
    *
    * It is also so when its writer gossips it to us and is not a known peer yet, because that writer may be in another
    * zone. We learn its zone only with its announcement of maps, which its first record can overtake.
@@ -362,22 +344,11 @@ export class Spreader {
     );
   }
 
-  /** Gossip would overtake the leaders' batches, and bring each member such a record several times. */
-  #isHeldByLeaders(entry: StateEntry): boolean {
-    const { isRegistry = false, packetBytes } = this.#options;
-    return isRegistry && this.#port.massStart.isUnderWay && entry.sequence === 1 && !isSentByName(entry, packetBytes);
-  }
-
   #addGossip(slot: number, isOurs: boolean): void {
     const n = this.#peers.near.size + 1;
     const times = Math.max(RETRANSMIT_MULT * Math.ceil(Math.log10(n + 1)), Math.min(n - 1, SEND_TO_ALL_MAX));
     const least = isOurs || n <= SEND_TO_ALL_MAX + 1 ? times : BURST_TIMES;
     if (!this.#gossip.add(slot, least, times - least)) this.#port.overflowed();
-  }
-
-  /** Sends each record once, to all of `to`. */
-  #sendRecords(records: RecordRumors, to: readonly string[], kind: number): void {
-    records.pack(this.#options.packetBytes, PACKETS_MAX, SLICES, (_, packet) => this.#port.send(to, kind, packet));
   }
 
   #sendRumors(rumors: RecordRumors, peers: readonly string[]): void {
