@@ -1,6 +1,7 @@
 import { expect, it } from 'vitest';
 import { bytesOf } from '../../../src/core/util/bytes.ts';
 import { STATUS } from '../../../src/core/wire/constants.ts';
+import { isRecords, NOTE } from '../../../src/core/wire/map-notes.ts';
 import { encodeTags } from '../../../src/core/wire/tags.ts';
 import { zoneTags } from '../../../src/core/wire/zone.ts';
 import { MapDriver } from '../../../src/features/maps/map-driver.ts';
@@ -13,7 +14,7 @@ import { TestClock } from '../../agent/view/stubs.ts';
 async function nodeWithMap(count, options) {
   const clock = new TestClock();
   const table = new Map();
-  const seen = { rowsRead: 0, sentTo: [] };
+  const seen = { rowsRead: 0, sentTo: [], recordsTo: [] };
   const driver = new MapDriver({
     node: 'n0',
     seed: 1,
@@ -27,7 +28,10 @@ async function nodeWithMap(count, options) {
       return table.get(name);
     },
     announce: (done) => done(),
-    send: ({ to }) => seen.sentTo.push(to),
+    send: ({ to, bytes }) => {
+      seen.sentTo.push(to);
+      if (isRecords(bytes)) seen.recordsTo.push(to);
+    },
   });
   const change = (name, { zone, ...fields } = {}) => {
     const meta = zone ? encodeTags(zoneTags(zone, 1)) : new Uint8Array(0);
@@ -107,6 +111,24 @@ it('a member that has written a record is a peer before its announcement comes, 
   expect(map.peers.toSorted()).toEqual(['n1', 'writer']);
   await change('writer', { replicates: false, startedMs: 5000 });
   expect(map.peers).toEqual(['n1']);
+});
+
+it('forwards a record to all when a busy writer of 0.8.0 takes this member for its hub', async () => {
+  const { change, clock, driver, seen } = await nodeWithMap(0, { antiEntropyIntervalMs: 3_600_000 });
+  for (const name of ['n0', 'n1', 'n2', 'n3']) await change(name, { isRepaired: true });
+  await clock.pass(1000);
+  const value = encodeValue({ expiresMs: 0, base: { timeMs: 0, counter: 0 }, payload: bytesOf('v') });
+  const hear = async (sequence, ...head) => {
+    const key = recordKey(KEY_SPACE.own, bytesOf('n1'), bytesOf(`k${sequence}`));
+    const entry = { key, writer: writerOf('n1', 2000, true), sequence, timeMs: 1, counter: 0, kind: 0, value };
+    seen.recordsTo.length = 0;
+    driver.receive('n1', Uint8Array.of(0, ...head, ...writeEntries([entry])));
+    await clock.pass(10);
+    return seen.recordsTo.toSorted();
+  };
+  expect(await hear(1, NOTE.records, 0, 4, ...bytesOf('work'))).toEqual([]);
+  // The writer waits for its own record, and otherwise sends it again.
+  expect(await hear(2, NOTE.map, 4, ...bytesOf('work'), BODY.forwarded)).toEqual(['n1', 'n2', 'n3']);
 });
 
 it('after a join, synced() waits for a member whose event has not come yet', async () => {

@@ -75,6 +75,7 @@ it('a program cannot open the map in which members announce theirs', () => {
 });
 
 describe('30 members that write ten times a second', () => {
+  const HEARTBEATS_PER_SECOND = 20;
   function writeFor(sim, maps, ms) {
     for (let step = 0; step < ms / 100; step++) {
       for (const [i, map] of maps.entries()) map.set(`k${i}`, String(sim.nowMs));
@@ -84,22 +85,34 @@ describe('30 members that write ten times a second', () => {
   const staleness = (sim, maps, readers) =>
     Math.max(...readers.flatMap((map) => maps.map((_, i) => sim.nowMs - Number(text(map.get(`k${i}`))))));
 
-  it('send fewer than 72 packets each per second, and have all values within a second', LONG, () => {
+  it('send one packet per write and receiver, and have all values within a gossip interval', LONG, () => {
     const { simulation: sim, maps } = mapCluster(30, {}, { history: 0 });
     writeFor(sim, maps, 1000);
     const before = sim.packetsSent;
     writeFor(sim, maps, 3000);
-    expect((sim.packetsSent - before) / 30 / 3).toBeLessThan(72);
-    expect(staleness(sim, maps, maps)).toBeLessThan(1000);
+    expect((sim.packetsSent - before) / 30 / 3).toBeLessThan(10 * 29 + HEARTBEATS_PER_SECOND);
+    expect(staleness(sim, maps, maps)).toBeLessThan(200);
+  });
+});
+
+describe('twelve writers', () => {
+  it('with 100 writes a second each do not wait for a batch', LONG, () => {
+    const { simulation: sim, maps } = mapCluster(12, {}, { history: 0 });
+    for (let step = 0; step < 50; step++) {
+      for (const [i, map] of maps.entries()) map.set(`${i} ${step}`, 'v');
+      sim.run(10);
+      expect(maps.map(({ size }) => size)).toEqual(maps.map(() => 12 * (step + 1)));
+    }
   });
 
-  it('do not wait for a hub whose program is blocked', LONG, () => {
-    const { simulation: sim, maps } = mapCluster(30, {}, { history: 0 });
-    const others = maps.slice(1);
-    writeFor(sim, others, 1000);
-    sim.block('n0', 10_000);
-    for (const [i, map] of others.entries()) map.set(`once${i}`, 'v');
-    expect(sim.until(() => others.every((map) => map.size === 58), 10_000)).toBeLessThan(1000);
+  it('with 500 writes a second each keep to their budget of 1,500 packets', LONG, () => {
+    const { simulation: sim, maps } = mapCluster(12, {}, { history: 0 });
+    const before = sim.packetsSent;
+    for (let step = 0; step < 500; step++) {
+      for (const [i, map] of maps.entries()) map.set(`k${i}`, String(step));
+      sim.run(2);
+    }
+    expect((sim.packetsSent - before) / 12).toBeLessThan(1.1 * 1500);
   });
 });
 
