@@ -9,6 +9,7 @@ import type { LogLevel } from '../events/logger.ts';
 import type { SharedArenas } from '../members/shared-arenas.ts';
 import type { SourceResult } from '../seeds/lookup.ts';
 import type { RuntimeEvent } from './change-log.ts';
+import type { MapArrivals, MapSends } from './map-packets.ts';
 import type { BroadcastMode, Delivery } from './delivery.ts';
 import type { KeyRotation, KeySurvey } from './key-rotation.ts';
 import type { RollCall } from './roll-call.ts';
@@ -163,6 +164,7 @@ export interface WireError {
 export type ToWorker =
   /** One write to a link (link-records.ts). */
   | Uint8Array
+  | MapSends
   | { readonly kind: 'call'; readonly id: number; readonly name: RuntimeCommandName; readonly args: readonly unknown[] }
   | { readonly kind: 'peerLinks'; readonly commands: readonly LinkCommand[] }
   | { readonly kind: 'maps'; readonly commands: readonly MapCommand[] }
@@ -181,6 +183,7 @@ export type FromWorker =
   | number
   /** One chunk of data that has arrived on a link (link-records.ts). */
   | Uint8Array
+  | MapArrivals
   | { readonly kind: 'ready'; readonly hello: RuntimeHello; readonly arenas: SharedArenas }
   /** The start failed, or the node has ended because of an error. */
   | { readonly kind: 'failed'; readonly error: WireError }

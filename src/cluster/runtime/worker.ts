@@ -3,6 +3,7 @@ import { HearsayError } from '../../core/util/errors.ts';
 import type { FromWorker, ToWorker, WireError } from '../bridge/bridge.ts';
 import { laneOf } from '../bridge/event-rules.ts';
 import { packRecord, unpackWrite } from '../bridge/link-records.ts';
+import { packArrivals, unpackSends } from '../bridge/map-packets.ts';
 import { receiptsByLane } from '../bridge/receipts.ts';
 import { SharedRuns } from '../bridge/shared-runs.ts';
 import type { StallWatch } from '../bridge/stall-watch.ts';
@@ -36,7 +37,7 @@ export function runEngineThread(): void {
     events: (events, done) => {
       const only = events.length === 1 ? events[0] : undefined;
       const at = only?.type === 'changes' ? shared.write(only.words) : undefined;
-      post(at ?? { kind: 'events', events });
+      post(at ?? packArrivals(events) ?? { kind: 'events', events });
       receipts[laneOf(events)].expect(events, done);
     },
     peerLinks: (events) => post(packRecord(events) ?? { kind: 'peerLinks', events }),
@@ -48,6 +49,10 @@ export function runEngineThread(): void {
 
   port.on('message', (message: ToWorker) => {
     for (const lane of receipts) lane.collect();
+    if (Array.isArray(message)) {
+      runtime.driveMaps(unpackSends(message));
+      return;
+    }
     if (!('kind' in message)) {
       runtime.drivePeerLinks([unpackWrite(message)]);
       return;

@@ -22,6 +22,7 @@ import type {
 import type { RuntimeEvent } from '../bridge/change-log.ts';
 import { LANE, type Lane, laneOf } from '../bridge/event-rules.ts';
 import { packRecord, unpackArrival, withJoinedPieces } from '../bridge/link-records.ts';
+import { type MapArrivals, packSends, unpackArrivals } from '../bridge/map-packets.ts';
 import { type LaneReceipts, RECEIPTS_BYTES, receiptsByLane } from '../bridge/receipts.ts';
 import { SHARED_RUNS_BYTES, SharedRuns } from '../bridge/shared-runs.ts';
 import { answerStallWatch, STALL_WATCH_BYTES } from '../bridge/stall-watch.ts';
@@ -142,7 +143,7 @@ export class WorkerBridge implements Bridge {
         else reject(error);
       };
       const receive = (message: FromWorker): void => {
-        if (typeof message === 'number') report(message);
+        if (typeof message === 'number' || Array.isArray(message)) report(message);
         else if (!('kind' in message)) sink.peerLinks([unpackArrival(message)]);
         else if (message.kind === 'handover') links.adopt(message.link, new HandedSocket(message.fd));
         else if (message.kind === 'ready') {
@@ -198,7 +199,7 @@ export class WorkerBridge implements Bridge {
   }
 
   driveMaps(commands: readonly MapCommand[]): void {
-    if (!this.#closing) this.#port.postMessage({ kind: 'maps', commands } satisfies ToWorker);
+    if (!this.#closing) this.#port.postMessage((packSends(commands) ?? { kind: 'maps', commands }) satisfies ToWorker);
   }
 
   exiting(): Int32Array | undefined {
@@ -228,7 +229,7 @@ export class WorkerBridge implements Bridge {
   }
 
   /** Handles the worker's answers and new arenas. Returns false for any other report, which is handled elsewhere. */
-  #receive(message: Exclude<FromWorker, number | Uint8Array>): boolean {
+  #receive(message: Exclude<FromWorker, number | Uint8Array | MapArrivals>): boolean {
     switch (message.kind) {
       case 'answer':
         this.#removeWaiter(message.id)?.resolve(message.value);
@@ -292,7 +293,8 @@ function reportsTo(
       const events: GossipEvent[] = [];
       rows.take(runs.read(message), events);
       sink.events(events, takenOf(LANE.state));
-    } else if (message.kind === 'events') sink.events(expand(message.events, rows), takenOf(laneOf(message.events)));
+    } else if (Array.isArray(message)) sink.events(unpackArrivals(message), takenOf(LANE.control));
+    else if (message.kind === 'events') sink.events(expand(message.events, rows), takenOf(laneOf(message.events)));
     else if (message.kind === 'peerLinks') sink.peerLinks(message.events);
     else if (message.kind === 'log') sink.log(message.level, message.fields, message.message, message.code);
   };
