@@ -3,7 +3,7 @@ import { metaAt, metaEnd, offersLength, startOf } from '../../kernels/arenas/pro
 import { type Arena, type EngineKernels, PROFILE } from '../../kernels/contract.ts';
 import { HEADER, INTERNER, INTERNER_ENTRY, ROW, ROW_FLAG, TABLE } from '../../kernels/layout.ts';
 import { type Address, plainIp, sameHost } from '../../util/address.ts';
-import { latin1 } from '../../util/bytes.ts';
+import { latin1, textOf } from '../../util/bytes.ts';
 import { FixedWindow } from '../../util/rate-limit.ts';
 import { acceptsWatches, announcesMaps, forwardsOffers, repairsItself } from '../../wire/capabilities.ts';
 import { EVIDENCE, EXT, STATUS, type Status } from '../../wire/constants.ts';
@@ -336,7 +336,7 @@ export class TableView {
       vsn,
       statusSinceMs: this.statusSinceMs(slot),
       startedMs: this.startedMs(slot),
-      offers: this.textOf(this.#offers(slot)),
+      offers: textOf(this.#offers(slot)),
       forwardsOffers: forwardsOffers(this.layers(slot)),
     };
   }
