@@ -16,6 +16,7 @@ const UNITS = [
   'test/house/{agent-docs,guarantees,links,tuning}.test.ts',
   'test/lab/papers/*.test.ts',
   'test/features/registry/{directory,upstream}.test.ts',
+  'test/features/offers/*.test.ts',
   'test/core/transport/stream-slots.test.ts',
 ];
 

@@ -61,15 +61,15 @@ export class Fleet {
   }
 
   /** Starts all members in `lanes` sequences. Each member registers when it has joined, and then the next one starts. */
-  async startInTurn(lanes: number): Promise<void> {
+  async startInTurn(lanes: number, registers = true): Promise<void> {
     const first = this.#add(0, []);
     this.shareCpu();
-    await this.register([first.name]);
+    if (registers) await this.register([first.name]);
     const lane = async (from: number): Promise<void> => {
       for (let index = from; index < this.#setting.members; index += lanes) {
         const { engine, name } = this.join(index);
         await this.sim.untilAsync(() => engine.memberCount > 1, LIMIT_MS);
-        await this.register([name]);
+        if (registers) await this.register([name]);
       }
     };
     await Promise.all(Array.from({ length: lanes }, (_, index) => lane(1 + index)));

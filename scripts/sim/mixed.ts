@@ -5,6 +5,7 @@ import { join, sep } from 'node:path';
 import type { Plugin } from 'esbuild';
 import { LAST_RELEASE, ROOT } from '../release/build.ts';
 import type * as MassStart from './mass-start.ts';
+import type * as Offers from './offers.ts';
 import { kindsOf, loadModule, loadTrials, readSweep } from './trials.ts';
 
 const sweep = readSweep();
@@ -90,7 +91,8 @@ const plugins = [
     : []),
 ];
 const { runMassStartTrial } = await loadModule<typeof MassStart>(join(ROOT, 'scripts/sim/mass-start.ts'), plugins);
-const trials = { ...(await loadTrials(ROOT, plugins)), starts: runMassStartTrial };
+const { runOffersTrial } = await loadModule<typeof Offers>(join(ROOT, 'scripts/sim/offers.ts'), plugins);
+const trials = { ...(await loadTrials(ROOT, plugins)), starts: runMassStartTrial, offers: runOffersTrial };
 // Older members need gossip, which exceeds the limits of `changes`. Those before the last release flap in the partial
 // partitions of `detector`. They also lack what `messages` and `starved` check. `overload` and `splits` preload the
 // tables, which needs kernels of one release. `starts` is known to hold only with the last release.

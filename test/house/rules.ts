@@ -76,9 +76,10 @@ const ROOMS: Readonly<Record<string, Allowed>> = {
   // A node without a list of members. It has its own small engine.
   leaf: { rooms: ['util', 'wire', 'wire/constants', 'layers', ...ENGINE], modules: [] },
   maps: { rooms: [...PORT, 'kernels/arenas/', 'wire'], modules: [] },
-  // It uses a map and knows the cluster only as an interface, so it also runs on simulated clusters.
+  offers: { rooms: ['util', 'wire/constants', 'maps'], modules: [] },
+  // It uses offers and knows the cluster only as an interface, so it also runs on simulated clusters.
   registry: {
-    rooms: ['util', 'wire/constants', 'maps'],
+    rooms: ['util', 'wire/constants', 'offers'],
     modules: ['node:async_hooks', 'node:diagnostics_channel', 'node:dns', 'node:net', 'node:stream'],
   },
   // Requests and replies over links, on the application's thread.
@@ -101,6 +102,7 @@ const ROOMS: Readonly<Record<string, Allowed>> = {
       'layers',
       'leaf',
       'maps',
+      'offers',
       'registry',
       'calls',
       'shards',

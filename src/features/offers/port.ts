@@ -1,11 +1,16 @@
-import type { MemberInfo } from '../../core/protocol/base/types.ts';
 import type { Clock } from '../../core/util/clock.ts';
+import type { Status } from '../../core/wire/constants.ts';
 import type { MapChange, Namespace, ReplicatedMap } from '../maps/replicated-map.ts';
 
-export type OfferingMember = Pick<
-  MemberInfo,
-  'name' | 'status' | 'incarnation' | 'startedMs' | 'offers' | 'forwardsOffers'
->;
+/** A member, as the engine describes it (see MemberInfo). */
+export interface OfferingMember {
+  readonly name: string;
+  readonly status: Status;
+  readonly incarnation: number;
+  readonly startedMs: number;
+  readonly offers?: string;
+  readonly forwardsOffers?: boolean;
+}
 
 /** Gets an offer that is new or has changed. `value` is undefined when the offer has ended. */
 export type OfferListener = (owner: string, key: string, value: string | undefined) => void;

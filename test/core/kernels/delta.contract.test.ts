@@ -44,8 +44,21 @@ describe.each(ENGINES)('delta, $name', (engine) => {
     const slots = rig.used();
     expect(slots.some((slot) => rig.rowAt(slot).startedMs !== 0)).toBe(true);
     const copy = new SyncRig(engine, OPTIONS);
-    copy.table.merge(1, rig.codec, 0, read(rig, rig.codec, rig.encode(slots, 32768, false)[0] as Uint8Array), 0);
+    copy.table.merge(1, rig.codec, 0, read(rig, rig.codec, rig.encode(slots, 32768, 1)[0] as Uint8Array), 0);
     expect(new Set(copy.used().map((slot) => copy.rowAt(slot).startedMs))).toEqual(new Set([0]));
+  });
+
+  test('a block of version 2 has the starts without the offers', () => {
+    const { rig } = filled(engine, 100);
+    const alive = rig
+      .used()
+      .map((slot) => rig.rowAt(slot))
+      .filter(({ status }) => status === 0);
+    expect(alive.some(({ offers }) => offers !== '')).toBe(true);
+    const copy = new SyncRig(engine, OPTIONS);
+    copy.table.merge(1, rig.codec, 0, read(rig, rig.codec, rig.encode(rig.used(), 32768, 2)[0] as Uint8Array), 0);
+    for (const { name, startedMs, meta } of alive)
+      expect(copy.row(name)).toMatchObject({ startedMs, meta, offers: '' });
   });
 
   test('rows are read from a block as they were written', () => {
@@ -57,9 +70,21 @@ describe.each(ENGINES)('delta, $name', (engine) => {
     const copy = new SyncRig(engine, OPTIONS);
     expect(copy.table.merge(1, rig.codec, 0, slots.length, 0)).toBe(slots.length);
     for (const slot of slots) {
-      const { name, status, incarnation, vsn, port, ip, meta, ext, layers, startedMs } = rig.rowAt(slot);
+      const { name, status, incarnation, vsn, port, ip, meta, ext, layers, startedMs, offers } = rig.rowAt(slot);
       if (status !== 0) expect(copy.row(name)).toBeUndefined();
-      else expect(copy.row(name)).toMatchObject({ status, incarnation, vsn, port, ip, meta, ext, layers, startedMs });
+      else
+        expect(copy.row(name)).toMatchObject({
+          status,
+          incarnation,
+          vsn,
+          port,
+          ip,
+          meta,
+          ext,
+          layers,
+          startedMs,
+          offers,
+        });
     }
     // Members that are not alive are only updates for a table that knows them.
     copy.merge(

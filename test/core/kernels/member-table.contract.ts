@@ -100,6 +100,7 @@ export function memberTableContract(engine: TableEngine): void {
         ext: word(1),
         layers: 0,
         startedMs: 0,
+        offers: '',
         vsn: VSN,
         port: 800,
         ip: [10, 0, 0, 9],

@@ -1,7 +1,7 @@
 import { createInternerArena } from '../../../src/core/kernels/arenas/interner.ts';
 import { createMemberTableArena, type MemberTableArenaOptions } from '../../../src/core/kernels/arenas/member-table.ts';
 import { createPacketCodecArena } from '../../../src/core/kernels/arenas/packet-codec.ts';
-import { metaEnd, startOf } from '../../../src/core/kernels/arenas/profile.ts';
+import { metaEnd, offersLength, startOf } from '../../../src/core/kernels/arenas/profile.ts';
 import type { Arena, Interner, MemberTable, PacketCodec } from '../../../src/core/kernels/contract.ts';
 import { CHANGE_FLAG, CHANGE_KIND, MERGE_FLAG, PROFILE } from '../../../src/core/kernels/contract.ts';
 import { JsInterner } from '../../../src/core/kernels/js/interner.ts';
@@ -53,7 +53,16 @@ export interface RecordSpec {
   readonly layers?: number;
   /** The start of an alive record or a node state. It takes the place of `from`. */
   readonly startedMs?: number;
+  /** Counts only with `startedMs`. */
+  readonly offers?: string;
   readonly refused?: boolean;
+}
+
+function startField(startedMs: number, offers = ''): Buffer {
+  const start = Buffer.from(startedMs.toString(16).padStart(2 * START_BYTES, '0'), 'hex');
+  if (offers === '') return start;
+  start[0] |= 0x80;
+  return Buffer.concat([Buffer.from(offers), Uint8Array.of(offers.length >> 8, offers.length), start]);
 }
 
 export const VSN: readonly number[] = [1, 5, 2, 0, 0, 0];
@@ -106,7 +115,7 @@ export function writeRecords(codec: PacketCodec, specs: readonly RecordSpec[]): 
       codec.u32[(at + field) >>> 2] = value;
     };
     const name = spec.nameBytes ?? bytesOf(spec.name);
-    const start = spec.startedMs && Buffer.from(spec.startedMs.toString(16).padStart(2 * START_BYTES, '0'), 'hex');
+    const start = spec.startedMs && startField(spec.startedMs, spec.offers);
     const from = start || bytesOf(spec.from ?? '');
     const ip = typeof spec.ip === 'string' ? (parseIp(spec.ip) as Uint8Array) : (spec.ip ?? new Uint8Array(0));
     const meta = bytesOf(spec.meta ?? '');
@@ -157,6 +166,7 @@ export interface RowView {
   readonly ext: number;
   readonly layers: number;
   readonly startedMs: number;
+  readonly offers: string;
   readonly vsn: readonly number[];
   readonly port: number;
   readonly ip: readonly number[];
@@ -300,6 +310,9 @@ export class Rig {
       ip: [...profile.subarray(PROFILE.ip, ipEnd)],
       meta: textOf(profile.subarray(ipEnd, metaEnd(profile, 0, profile.length))),
       startedMs: startOf(profile, 0, profile.length),
+      offers: textOf(
+        profile.subarray(metaEnd(profile, 0, profile.length)).subarray(0, offersLength(profile, 0, profile.length)),
+      ),
     };
   }
 

@@ -91,6 +91,30 @@ export function memberTableLayersContract(engine: TableEngine): void {
     expect(rig.row('n')).toMatchObject({ generation, startedMs: 1000, incarnation: 3 });
   });
 
+  it('offers change with the incarnation, and apart from the metadata', () => {
+    const rig = new Rig(engine);
+    rig.merge(0, [alive('n', 1, { ...life(1000), meta: 'm'.repeat(512), offers: 'a' })]);
+    rig.merge(1, [alive('n', 2, { ...life(1000), meta: 'm'.repeat(512), offers: 'b'.repeat(511) })]);
+    expect(rig.changes()[0].flags).toEqual(['rebroadcast', 'offersChanged']);
+    rig.merge(2, [alive('n', 1, { ...life(1000), offers: 'a' })]);
+    expect(rig.row('n')).toMatchObject({ startedMs: 1000, meta: 'm'.repeat(512), offers: 'b'.repeat(511) });
+  });
+
+  it('offers that a forwarder has dropped are unknown, until their incarnation arrives whole', () => {
+    const rig = new Rig(engine);
+    rig.merge(0, [alive('n', 1, { ...life(1000), offers: 'a' }), alive('n', 2)]);
+    rig.merge(1, [alive('n', 2, { ...life(2000), offers: 'of another process' })]);
+    expect(rig.row('n')).toMatchObject({ startedMs: 1000, offers: '' });
+    rig.merge(2, [alive('n', 2, { ...life(1000), offers: 'b' }), alive('n', 2, life(1000))]);
+    expect([rig.kinds(), rig.row('n').offers]).toEqual([['ext'], 'b']);
+  });
+
+  it('offers that exceed 512 bytes together with the name are ignored', () => {
+    const rig = new Rig(engine);
+    rig.merge(0, [alive('nn', 1, { ...life(1000), offers: 'a'.repeat(511) })]);
+    expect(rig.row('nn')).toMatchObject({ status: STATUS.alive, offers: '' });
+  });
+
   it('our earlier life is refuted, although nothing else differs', () => {
     const rig = new Rig(engine);
     rig.merge(0, [alive('self', 1, life(2000))], MERGE_FLAG.bootstrap);

@@ -20,6 +20,7 @@ const SEED = Number(process.env['HEARSAY_TWIN_SEED'] ?? 1);
 const EPISODE = 2500;
 
 const IPS = ['10.0.0.1', '10.0.0.1', '10.0.0.1', '10.0.0.2', '::ffff:10.0.0.1', 'fe80::1'];
+const OFFERS = ['', 'a', '', 'b', 'c'.repeat(300), '', 'd'.repeat(510)];
 const METAS = ['', '', 'm', 'role=db', 'x'.repeat(100)];
 const VERSIONS = [
   [1, 5, 2, 0, 0, 0],
@@ -45,6 +46,7 @@ const STATUSES = [0, 0, 1, 2, 3, 255];
 
 /** Draws random operations. Both rigs get the same ones. */
 class Log {
+  #records = 0;
   readonly prng: Prng;
   nowMs = 0;
   fastMerged = 0;
@@ -89,6 +91,7 @@ class Log {
       ext: this.ext(),
       layers: this.one([0, 0, 3, 5, 0x80000000, 0x8003, 0x8003, 0x8003]),
       startedMs: this.one([0, 0, 0, 1_700_000_000_000, 1_700_000_000_001]),
+      offers: OFFERS[this.#records++ % OFFERS.length],
       refused: this.chance(30),
     };
   }

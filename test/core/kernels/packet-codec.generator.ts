@@ -156,7 +156,7 @@ export class DatagramGenerator {
   #nodeState(): Uint8Array {
     return message(-1, {
       Addr: this.below(10) === 0 ? [10, 0, 0, this.below(256)] : this.#noise(4),
-      ...(this.below(3) === 0 ? { Hb: this.#noise(this.#pick([6, 6, 6, 0, 7])) } : {}),
+      ...(this.below(3) === 0 ? { Hb: this.#noise(this.#pick([6, 6, 6, 0, 7, 40])) } : {}),
       ...(this.below(3) === 0 ? { Hl: this.below(1 << this.below(31)) } : {}),
       ...(this.below(3) > 0 ? { Hs: this.below(1 << 20) } : {}),
       Incarnation: this.below(1000),

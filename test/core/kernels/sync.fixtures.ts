@@ -123,7 +123,8 @@ export function someMember(prng: Prng, index: number): RecordSpec {
     ]),
     ext: one([0, 257, 257, (prng.next() | 1) >>> 0]),
     layers: one([0, 7, 0x8007, 0x8007, 0x80000007]),
-    startedMs: one([0, 1_700_000_000_000 + index, 2 ** 48 - 1]),
+    startedMs: one([0, 1_700_000_000_000 + index, 2 ** 47 - 1]),
+    offers: one(['', '', `web:${index}`, 'o'.repeat(index % 50 === 0 ? 400 : 30)]),
   });
 }
 

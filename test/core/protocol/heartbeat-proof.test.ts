@@ -17,7 +17,11 @@ function joined(count = 201, isInline = true) {
 }
 
 it('holds only at inline members of a cluster of over 200', () => {
-  expect([joined(), joined(200), joined(201, false)].map(({ proof }) => proof.isAccepted)).toEqual([true, false, false]);
+  expect([joined(), joined(200), joined(201, false)].map(({ proof }) => proof.isAccepted)).toEqual([
+    true,
+    false,
+    false,
+  ]);
 });
 
 it('under overload, ends a minute after the last burst of changes', () => {

@@ -15,7 +15,7 @@ const member = (name: string, last = 1) => ({
   meta: new Uint8Array(0),
 });
 const record = (since: number): Uint8Array =>
-  bytesOf(
+  (
     encodeRecord({ name: 'web', id: '', host: '', port: 1, status: 'passing', tags: [], meta: {}, weight: 1, since }),
   );
 
@@ -71,7 +71,7 @@ describe('the directory', () => {
     for (let step = 0; step < 3000; step++) {
       const [name, key] = [`m${prng.below(6)}`, `web:${prng.below(8)}`];
       const [isMember, isGone, host] = [prng.below(5) === 0, prng.below(3) === 0, prng.below(20)];
-      const value = bytesOf(JSON.stringify({ b: prng.below(3), s: prng.below(4) }));
+      const value = JSON.stringify({ b: prng.below(3), s: prng.below(4) });
       const change = (directory: Directory): void => {
         if (!isMember) directory.write(name, key, isGone ? undefined : value);
         else if (isGone) directory.removeMember(name);

@@ -208,19 +208,20 @@ describe('a registry', () => {
     const { sim, registries } = startRegistries(2);
     const [a, b] = registries as [Registry, Registry];
     await a.register({ name: 'web', port: 1 });
-    const map = sim.cluster('n0').map('hearsay.services');
-    map.own.set('web:2', 'no record');
-    map.own.set('web:99999', '{"b":1}');
-    map.own.set('web:3', '{"b":1,"s":9}');
+    const offers = sim.cluster('n0').offers();
+    offers.set('web:2', 'no record');
+    offers.set('web:99999', '{"b":1}');
+    offers.set('web:3', '{"b":1,"s":9}');
     await sim.runAsync(1000);
     expect(ids(b)).toEqual(['n0/web:1']);
   });
 
   it('a member that lists more services than it may have does not fill the registry', LONG, async () => {
     const sim = joined(3, { seed: 1, profile: 'fast' });
-    const flood = sim.cluster('n0').map('hearsay.services', { limits: { ownRecords: 1_000_000 } });
+    sim.cluster('n0').map('hearsay.services', { limits: { ownRecords: 1_000_000 } });
     const heard = sim.cluster('n1').registry();
-    for (let port = 1; port <= 6000; port++) flood.own.set(`web:${port}`, '{"b":1}');
+    const offers = sim.cluster('n0').offers();
+    for (let port = 1; port <= 6000; port++) offers.set(`web:${port}`, '{"b":1}');
     await sim.runAsync(3000);
     await sim.cluster('n2').registry().register({ name: 'db', port: 1 });
     await sim.untilAsync(() => ids(heard, 'db').length === 1, 2000);

@@ -6,7 +6,7 @@ import type { LayerSetup } from '../../../src/core/protocol/layer.ts';
 import { TableView } from '../../../src/core/protocol/table/table-view.ts';
 import { UnverifiedMembers } from '../../../src/core/protocol/table/unverified-members.ts';
 import { bytesOf } from '../../../src/core/util/bytes.ts';
-import { REPAIR_BIT, START_BIT, STATUS, WATCH_BIT } from '../../../src/core/wire/constants.ts';
+import { OFFERS_BIT, REPAIR_BIT, START_BIT, STATUS, WATCH_BIT } from '../../../src/core/wire/constants.ts';
 import { coordinates } from '../../../src/features/layers/coordinates/coordinates.ts';
 import { OWN_LAYERS } from '../../../src/features/layers/index.ts';
 import { type SimNode, Simulation } from '../../../src/lab/sim/index.ts';
@@ -24,7 +24,7 @@ function layer(id: number): LayerSetup {
 const withOwn = (id: number): number =>
   OWN_LAYERS.filter(({ kind }) => kind !== coordinates).reduce(
     (bits, { kind }) => (bits | (1 << kind.id) | (kind.abilities ?? 0)) >>> 0,
-    ((1 << id) | START_BIT) >>> 0,
+    ((1 << id) | START_BIT | OFFERS_BIT) >>> 0,
   );
 
 /** The layers of a member as a node knows them. */

@@ -70,9 +70,10 @@ export class FastPath implements UrgentPath {
   }
 
   send(nowMs: number, route: number, message: Uint8Array, slot: number): boolean {
-    const toLeaders = (route & ROUTE.leaders) === 0 || this.#twoHop.add(nowMs, 'leaders', message);
-    if ((route & ROUTE.slice) === 0) return toLeaders;
-    return this.#twoHop.add(nowMs, 'slice', message, this.#context.members.status(slot) === STATUS.dead) && toLeaders;
+    if ((route & ~ROUTE.gossip) === 0) return true;
+    const isDeath = this.#context.members.status(slot) === STATUS.dead;
+    const toLeaders = (route & ROUTE.leaders) === 0 || this.#twoHop.add(nowMs, 'leaders', message, isDeath);
+    return ((route & ROUTE.slice) === 0 || this.#twoHop.add(nowMs, 'slice', message, isDeath)) && toLeaders;
   }
 
   /**

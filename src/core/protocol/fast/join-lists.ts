@@ -82,6 +82,8 @@ export class JoinLists {
   /** Slots of the members that the current join list has yet to be sent to. */
   #left: number[] = [];
   #running = 0;
+  /** The leaders among its receivers. If one does not answer, we send the list to its slice ourselves. */
+  #forwarders = new Set<number>();
 
   constructor(context: Context, leaders: SliceLeaders, senderOf: ListSenderOf) {
     this.#context = context;
@@ -155,6 +157,8 @@ export class JoinLists {
     const audience = isDirect
       ? this.#living().filter((slot) => !members.isSelf(slot))
       : this.#leaders.audience(isOwn || this.#isEntry);
+    const hasLeaders = !isDirect && (isOwn || this.#isEntry) && this.#leaders.hasSlices;
+    this.#forwarders = new Set(hasLeaders ? this.#leaders.firstHop() : []);
     this.#isEntry = false;
     // Reversed because #next() pops from the end. So the members that joined earliest get the list first.
     this.#left = audience.reverse();
@@ -204,8 +208,9 @@ export class JoinLists {
     const slot = this.#left.pop();
     if (slot === undefined) return;
     this.#running++;
-    send(nowMs, slot, (atMs) => {
+    send(nowMs, slot, (atMs, error) => {
       this.#running--;
+      if (error !== undefined && this.#forwarders.delete(slot)) this.#left.push(...this.#leaders.sliceAround(slot));
       this.#tookMs = atMs - this.#beganMs;
       this.#next(atMs, send);
     });

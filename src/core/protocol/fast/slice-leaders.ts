@@ -120,14 +120,18 @@ export class SliceLeaders {
    * whatever their profile.
    */
   audience(isOwn: boolean): number[] {
-    const { members, scope } = this.#context;
     const slots = isOwn ? this.firstHop() : [];
     this.update();
-    if (!this.isLeader) return slots;
-    const isIn = new Set(slots);
-    const own = sliceOf(this.#ownRank, this.#bits);
+    return this.isLeader ? [...new Set([...slots, ...this.sliceAround(this.#context.members.selfSlot)])] : slots;
+  }
+
+  /** Slots of the other living members in the slice of this one, whatever their profile. */
+  sliceAround(member: number): number[] {
+    const { members, scope } = this.#context;
+    const slots: number[] = [];
+    const own = sliceOf(sliceRank(members.ringPosition(member)), this.#bits);
     for (let slot = 0; slot < members.slotsEnd; slot++) {
-      if (!members.isUsed(slot) || members.status(slot) > STATUS.suspect || isIn.has(slot)) continue;
+      if (!members.isUsed(slot) || members.status(slot) > STATUS.suspect || slot === member) continue;
       if (members.isSelf(slot) || !members.hasAddress(slot) || !scope.has(slot)) continue;
       if (sliceOf(sliceRank(members.ringPosition(slot)), this.#bits) === own) slots.push(slot);
     }

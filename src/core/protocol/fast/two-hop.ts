@@ -1,5 +1,6 @@
 import { EXT, STATUS } from '../../wire/constants.ts';
-import { TIMER } from '../base/timers.ts';
+import { COUNTED_MS } from '../base/recent-count.ts';
+import { LONG_AGO_MS, TIMER } from '../base/timers.ts';
 import type { Outbox } from '../packets/outbox.ts';
 import { UpdateBatch } from '../packets/update-batch.ts';
 import type { Context } from '../table/context.ts';
@@ -46,6 +47,8 @@ export class TwoHop {
   #isWaiting = false;
   #isPaused = false;
   #pauseMs = PAUSE_MS;
+  #token = 0;
+  #deathMs = LONG_AGO_MS;
   /** Used while we lead a slice: the slot of the next slice's leader at the time we last sent to it, -1 = none. */
   #nextLeader = -1;
   /** The deaths that we still have to resend to our slice, and to the leader of the next slice. */
@@ -61,6 +64,9 @@ export class TwoHop {
   /** Queues an update for `audience` and schedules its sending. Returns false when that audience's batch is full. */
   add(nowMs: number, audience: Audience, message: Uint8Array, isDeath = false): boolean {
     this.#plan(nowMs);
+    // A pause that other updates have caused does not delay a death.
+    if (isDeath && this.#isPaused && nowMs - this.#deathMs > COUNTED_MS) this.#tickAt(nowMs);
+    if (isDeath) this.#deathMs = nowMs;
     if (audience === 'slice') {
       this.#pacing ??= new SlicePacing(this.#context, this.#outbox);
       this.#pacing.onQueued(nowMs, isDeath);
@@ -71,6 +77,7 @@ export class TwoHop {
 
   /** Sends the queued updates. `lateMs` is how late the timer fired. */
   tick(nowMs: number, lateMs: number, isJoinRateHigh: boolean): void {
+    this.#token = 0;
     this.#isPaused = false;
     if (!this.#isWaiting) {
       this.#pauseMs = PAUSE_MS;
@@ -126,7 +133,8 @@ export class TwoHop {
    */
   #tickAt(ms: number): void {
     const { timers } = this.#context;
-    timers.schedule(ms, TIMER.urgentNews, 0);
+    timers.cancel(this.#token);
+    this.#token = timers.schedule(ms, TIMER.urgentNews, 0);
     if (!this.#leaders.isLeader) timers.prioritize(ms);
   }
 

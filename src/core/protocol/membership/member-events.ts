@@ -35,7 +35,7 @@ export class MemberEvents {
     } else {
       if (prevStatus === STATUS.suspect) this.#count('alive', slot);
       if ((flags & CHANGE_FLAG.metaChanged) !== 0) this.#count('update', slot);
-      else this.#revise(slot);
+      else this.#revise(slot, flags);
     }
     this.#noteStall(slot, flags);
   }
@@ -71,11 +71,12 @@ export class MemberEvents {
 
   /** Reports a change of only the capability flags, the offers or the incarnation of a member. */
   onRevised(slot: number, flags = 0): void {
-    this.#revise(slot);
+    this.#revise(slot, flags);
     this.#noteStall(slot, flags);
   }
 
-  #revise(slot: number): void {
+  #revise(slot: number, flags: number): void {
+    if ((flags & CHANGE_FLAG.stallChanged) !== 0) return;
     const { members, self } = this.#context;
     if (announcesMaps(self.layers) && !members.isSelf(slot)) this.#report('revised', slot);
   }
