@@ -15,9 +15,7 @@ const member = (name: string, last = 1) => ({
   meta: new Uint8Array(0),
 });
 const record = (since: number): Uint8Array =>
-  (
-    encodeRecord({ name: 'web', id: '', host: '', port: 1, status: 'passing', tags: [], meta: {}, weight: 1, since }),
-  );
+  encodeRecord({ name: 'web', id: '', host: '', port: 1, status: 'passing', tags: [], meta: {}, weight: 1, since });
 
 describe('the directory', () => {
   it('an instance shows only its public fields, and equals its JSON copy', () => {
