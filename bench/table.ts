@@ -25,7 +25,7 @@ export const BENCHMARKS: NamedCommands = {
     'the agent beside Consul, and registry.fetch beside fetch (3 minutes)',
     `${prepare('ecosystem')} ${RUN} bench/discovery/main.ts`,
   ],
-  'map-speed': ['maps beside Redis (2 minutes; needs redis-server)', `${CLIENTS} ${RUN} bench/state/speed.ts`],
+  'map-speed': ['maps beside Redis (3 minutes; needs redis-server)', `${CLIENTS} ${RUN} bench/state/speed.ts`],
   'many-maps': ['two members with 10 to 1,000 maps (4 minutes)', `${RUN} --expose-gc bench/state/many-maps.ts`],
   pubsub: ['topics beside Redis and NATS (7 minutes; needs both servers)', `${CLIENTS} ${RUN} bench/pubsub/main.ts`],
   subscriptions: ['the cost of many subscriptions', `${RUN} --expose-gc bench/pubsub/subscriptions.ts`],

@@ -20,6 +20,8 @@ const ROUNDS = sized(3, 1);
 const SETTLE_MS = sized(500, 10);
 /** The highest ratios to Redis. `growth` compares hearsay with itself at a tenth of the keys. */
 const LIMIT = { p50: 5, cpu: 2.5, fill: 1, replica: 2, getJson: 2, growth: 2 } as const;
+/** The same for p50, p99 and CPU time when all processes write. */
+const ALL_WRITE_LIMITS = [6, Number.POSITIVE_INFINITY, 1.8];
 const DELAYS = 'p50 / p99, ms';
 const WITH_CPU = `${DELAYS} / CPU, µs`;
 
@@ -94,11 +96,11 @@ async function round(
  * Opens the map for the next rounds. V8 needs some thousand writes to compile their path, as in any running service,
  * and discards much of that code when a further map is opened.
  */
-async function warmUp(load: Load): Promise<void> {
+async function warmUp(load: Load, seconds = 3 * WRITE_SECONDS): Promise<void> {
   await inTurn(async (contender) => {
     for (const [i, child] of contender.all.entries())
       await ask(child, 'open', `${load.writers}-${load.bytes}`, i > 0 || load.writers > 1);
-    await round(contender, load, 3 * WRITE_SECONDS);
+    await round(contender, load, seconds);
   });
 }
 
@@ -130,11 +132,13 @@ async function oneWriter(): Promise<Row[]> {
 }
 
 async function allWrite(writers: number): Promise<Row[]> {
-  await warmUp({ writers, perSecond: 150, bytes: 100 });
+  const load = { writers, perSecond: 100, bytes: 100 };
+  await warmUp(load, 15 * WRITE_SECONDS);
   return [
     {
       title: `${writers} processes, each 100 writes/s: ${WITH_CPU}`,
-      values: await steady({ writers, perSecond: 100, bytes: 100 }),
+      values: await steady(load),
+      limits: ALL_WRITE_LIMITS,
     },
   ];
 }

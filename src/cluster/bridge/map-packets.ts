@@ -39,6 +39,11 @@ export function packArrivals(events: readonly RuntimeEvent[]): MapArrivals | und
 export function unpackArrivals(arrivals: MapArrivals): GossipEvent[] {
   const events: GossipEvent[] = [];
   for (let i = 0; i < arrivals.length; i += 2)
-    events.push({ type: 'mapMessage', layer: 'maps', from: arrivals[i] as string, payload: arrivals[i + 1] as Uint8Array });
+    events.push({
+      type: 'mapMessage',
+      layer: 'maps',
+      from: arrivals[i] as string,
+      payload: arrivals[i + 1] as Uint8Array,
+    });
   return events;
 }

@@ -28,7 +28,7 @@ export interface MapOptions {
    * exist only for comparisons with published results.
    */
   readonly mode?: ExchangeMode | undefined;
-  /** How often new records are sent when they cannot be sent at once, as with many writers, ms. Default 200. */
+  /** How often new records are sent when they cannot be sent at once, as among many replicas, ms. Default 200. */
   readonly gossipIntervalMs?: number | undefined;
   /** The number of members to which new records are sent each time. Default 3. */
   readonly gossipFanout?: number | undefined;

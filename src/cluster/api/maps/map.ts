@@ -76,7 +76,7 @@ export interface ClusterMapEvents {
  * services.on('change', ({ type, key }) => console.log(type, key));
  * ```
  *
- * Reads and writes are local and synchronous. A write is sent at once, or batched when many members write.
+ * Reads and writes are local and synchronous. A write is sent at once, or batched at high rates and among many replicas.
  * Writes that get lost, in a partition or a restart, are repaired by anti-entropy. Values are bytes;
  * strings are written as UTF-8.
  */

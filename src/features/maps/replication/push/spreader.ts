@@ -298,7 +298,9 @@ export class Spreader {
     const { near } = this.#peers;
     const to = this.isDirect ? near.names : SLICES;
     if (this.pushes.waiting > 0) this.pushes.release(near.names);
-    this.#once.pack(this.#options.packetBytes, PACKETS_MAX, SLICES, (_, packet) => this.#port.send(to, RECORDS, packet));
+    this.#once.pack(this.#options.packetBytes, PACKETS_MAX, SLICES, (_, packet) =>
+      this.#port.send(to, RECORDS, packet),
+    );
     // An early send adds one packet per receiver, because the full ones would have been sent anyway.
     if (nowMs < this.#onceMs) this.#port.budget.spend(nowMs, near.size);
     this.#onceMs = nowMs + this.#options.gossipMs;
