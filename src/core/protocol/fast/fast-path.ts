@@ -88,8 +88,9 @@ export class FastPath implements UrgentPath {
 
   takeJoin(nowMs: number, slot: number, urgency: number): boolean {
     if (urgency === URGENCY.joinOwn) return this.lists.take(nowMs, slot);
-    if (this.lists.holds(slot)) return true;
     const { joinBurst, scope, self } = this.#context;
+    // Our next join list will have the member's row of that moment.
+    if (joinBurst.batch?.slots.has(slot)) return true;
     // Returning true would stop the join from being passed on. A zone's relay never does that: it must forward every
     // join to the other zones, even if other members already announce it within the relay's zone.
     if (urgency !== URGENCY.joinPassedOn || scope.isRelay || !self.isFast) return false;

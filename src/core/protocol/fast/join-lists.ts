@@ -28,6 +28,13 @@ const ROUND_SHARE = 5;
  * outdated before it has reached them all.
  */
 const JOIN_MS = 20;
+/**
+ * An overloaded seed extends that deadline to this much for each member, ms. Otherwise the lists would slow the starts
+ * down, and slower starts would cause more lists.
+ */
+const BUSY_MEMBER_MS = 40;
+/** An overloaded seed takes this many recent joins for a burst, because its machine cannot start members faster. */
+const BUSY_JOINS_MIN = 8;
 /** Delay before a leader forwards a list, ms, so that it can batch the lists of several members. */
 const PAUSE_MS = 20;
 /**
@@ -105,21 +112,17 @@ export class JoinLists {
     if (!this.isPossible) return false;
     this.#joins.note(nowMs);
     const isOver = this.#own.size === 0 && nowMs >= this.#joinedMs + BURST_MS;
-    if (isOver && !this.#joins.isMany(nowMs, 0, BURST_JOINS_MIN)) return false;
+    const least = this.#context.timers.isOverloaded ? BUSY_JOINS_MIN : BURST_JOINS_MIN;
+    if (isOver && !this.#joins.isMany(nowMs, 0, least)) return false;
     const isFirst = nowMs >= this.#joinedMs + QUIET_MS_MAX;
     this.#quietMs = isFirst ? QUIET_MS : Math.max(this.#quietMs, 3 * (nowMs - this.#joinedMs));
     this.#joinedMs = nowMs;
     const { joinBurst, members } = this.#context;
     this.#own.add(slot);
-    joinBurst.batch = { size: this.#own.size, slotsBefore: joinBurst.batch?.slotsBefore ?? members.slotsEnd };
+    joinBurst.batch = { size: this.#own.size, slots: this.#own, slotsBefore: joinBurst.batch?.slotsBefore ?? members.slotsEnd };
     this.#plan(nowMs, Math.min(this.#quietMs, QUIET_MS_MAX));
     this.#latestMs = Math.min(this.#latestMs + JOIN_MS, this.#plannedMs + ROUND_MS_MAX);
     return true;
-  }
-
-  /** True when our next join list will announce this member, with its row of that moment. */
-  holds(slot: number): boolean {
-    return this.#own.has(slot);
   }
 
   /**
@@ -139,12 +142,13 @@ export class JoinLists {
   /** Begins a round when it is time. */
   tick(nowMs: number): void {
     this.#isScheduled = false;
-    const atMs = Math.min(this.#dueMs, this.#latestMs);
+    const { members, scope, timers } = this.#context;
+    const busyMs = timers.isOverloaded && this.#own.size > 0 ? Math.min(BUSY_MEMBER_MS * members.count, ROUND_MS_MAX) : 0;
+    const atMs = Math.min(this.#dueMs, Math.max(this.#latestMs, this.#plannedMs + busyMs));
     if (nowMs < atMs || this.#running > 0) {
       this.#schedule(Math.max(nowMs + REPEAT_MS / 5, atMs));
       return;
     }
-    const { members, scope } = this.#context;
     const isOwn = this.#own.size > 0;
     const batch = new Set([...this.#own, ...this.#forSlice]);
     this.#own.clear();

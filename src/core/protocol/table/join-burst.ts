@@ -42,6 +42,7 @@ export function readsJoinLists(ext: number): boolean {
 /** Members that have joined through us and that nobody else knows yet. */
 export interface JoinBatch {
   readonly size: number;
+  readonly slots: ReadonlySet<number>;
   /** All members that we knew when the batch began have slots below this one. */
   readonly slotsBefore: number;
 }
