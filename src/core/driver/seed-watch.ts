@@ -103,6 +103,8 @@ export class SeedWatch {
   readonly #resolving = new Set<string>();
   /** Callbacks of running joins, by the engine's request id. */
   readonly #joins = new Map<number, (problem: string | undefined) => void>();
+  /** The addresses of those joins. A busy seed would only get slower if we asked it again meanwhile. */
+  readonly #joining = new Set<string>();
   /** The number of consecutive answers from each address that belongs to no member. */
   readonly #answers = new Map<string, number>();
   #hasJoined = false;
@@ -266,18 +268,21 @@ export class SeedWatch {
       const next = round.queue.shift();
       if (next === undefined) return;
       const { to, isOptional } = next;
-      if (engine.isLiveAt(to)) continue;
+      const address = formatAddress(to);
+      if (engine.isLiveAt(to) || this.#joining.has(address)) continue;
+      this.#joining.add(address);
       const wasAlone = engine.aliveCount === 1;
       round.open++;
       round.credit--;
       const report = (problem: string | undefined): void => {
+        this.#joining.delete(address);
         if (this.#isStopped) return;
         this.#noteAnswer(to, problem === undefined);
         if (problem === undefined) {
           round.answered.push(to);
           round.onJoined();
           if (wasAlone && engine.aliveCount > 1) this.#onFound();
-        } else if (!isOptional) round.problems.push({ at: formatAddress(to), why: problem });
+        } else if (!isOptional) round.problems.push({ at: address, why: problem });
         // Let the round start another join in place of this finished one. A thorough round always may, so it tries all
         // its addresses. A quick round may only after an optional address (an extra port at which a seed may listen),
         // so that the scan of this machine's ports always completes. That scan is cheap, because closed ports refuse at

@@ -61,10 +61,11 @@ export class FastPath implements UrgentPath {
   route(nowMs: number, urgency: number, count = 1): number {
     if (urgency === URGENCY.none || !this.#isOn) return ROUTE.gossip;
     this.leaders.update();
-    if (urgency === URGENCY.joinOwn || urgency === URGENCY.joinPassedOn) this.noteJoins(nowMs, 1);
+    const isOwnJoin = urgency === URGENCY.joinOwn || urgency === URGENCY.joinEntered;
+    if (isOwnJoin || urgency === URGENCY.joinPassedOn) this.noteJoins(nowMs, 1);
     if (urgency === URGENCY.gonePassedOn) this.#noteGone(nowMs, count);
     const slice = this.leaders.isLeader ? ROUTE.slice : 0;
-    if (urgency === URGENCY.own || urgency === URGENCY.joinOwn) return slice | ROUTE.leaders | ROUTE.gossip;
+    if (urgency === URGENCY.own || isOwnJoin) return slice | ROUTE.leaders | ROUTE.gossip;
     const needsGossip = !this.isRepaired || (urgency === URGENCY.gonePassedOn && this.#isMassFailure(nowMs));
     return slice | (needsGossip ? ROUTE.gossip : 0);
   }

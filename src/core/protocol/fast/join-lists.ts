@@ -150,16 +150,15 @@ export class JoinLists {
       return;
     }
     const isOwn = this.#own.size > 0;
-    const batch = new Set([...this.#own, ...this.#forSlice]);
+    const own = this.#living(this.#own);
+    const slots = this.#living(new Set([...this.#own, ...this.#forSlice]));
     this.#own.clear();
     this.#context.joinBurst.batch = undefined;
     this.#forSlice.clear();
     this.#notifiedMs = nowMs;
-    for (const slot of batch) if (!members.isUsed(slot) || members.status(slot) > STATUS.suspect) batch.delete(slot);
-    const slots = Uint32Array.from(batch);
     const isDirect = isOwn && this.#areZonesMixed;
     const audience = isDirect
-      ? this.#living().filter((slot) => !members.isSelf(slot))
+      ? [...this.#living(members.slots())].filter((slot) => !members.isSelf(slot))
       : this.#leaders.audience(isOwn || this.#isEntry);
     const hasLeaders = !isDirect && (isOwn || this.#isEntry) && this.#leaders.hasSlices;
     this.#forwarders = new Set(hasLeaders ? this.#leaders.firstHop() : []);
@@ -168,11 +167,11 @@ export class JoinLists {
     this.#left = audience.reverse();
     this.#beganMs = nowMs;
     if (isOwn && !isDirect && scope.isPart) {
-      const enter = this.#senderOf(slots, true);
+      const enter = this.#senderOf(own, true);
       for (const relays of (scope as ZoneScope).others().values()) sendToOne(nowMs, relays, enter);
     }
     const send = this.#senderOf(slots, false);
-    for (let i = 0; i < AT_ONCE && i * batch.size < ROWS_AT_ONCE; i++) this.#next(nowMs, send);
+    for (let i = 0; i < AT_ONCE && i * slots.length < ROWS_AT_ONCE; i++) this.#next(nowMs, send);
   }
 
   get #isEnabled(): boolean {
@@ -187,12 +186,12 @@ export class JoinLists {
       forwardsOffers(members.layers(slot)) &&
       repairsItself(members.layers(slot)) &&
       (scope as ZoneScope).zoneAt(slot) !== '';
-    return scope.isPart && !this.#living().every(forwards);
+    return scope.isPart && !this.#living(members.slots()).every(forwards);
   }
 
-  #living(): number[] {
+  #living(slots: Iterable<number>): Uint32Array {
     const { members } = this.#context;
-    return [...members.slots()].filter((slot) => members.status(slot) <= STATUS.suspect && members.hasAddress(slot));
+    return Uint32Array.from(slots).filter((slot) => members.isUsed(slot) && members.status(slot) <= STATUS.suspect);
   }
 
   #plan(nowMs: number, pauseMs: number): void {

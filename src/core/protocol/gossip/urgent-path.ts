@@ -11,6 +11,8 @@ export const URGENCY = {
   joinOwn: 4,
   /** Like passedOn, for a member that has failed or left. */
   gonePassedOn: 5,
+  /** Like joinOwn, for a member that has joined in another zone. It is never held for a join list of ours. */
+  joinEntered: 6,
 } as const;
 
 /**

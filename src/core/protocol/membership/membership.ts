@@ -441,7 +441,7 @@ export class Membership {
     // (`isEntry`) like its own.
     const isEntry = scope.isRelay && !scope.has(slot) && source !== SOURCE.zonePackets;
     if (kind === CHANGE_KIND.alive && isGone(prevStatus))
-      return isEntry ? URGENCY.joinOwn : (JOIN_URGENCY[source] as number);
+      return isEntry && source !== SOURCE.join ? URGENCY.joinEntered : (JOIN_URGENCY[source] as number);
     // If we only heard of a suspicion from others, its expiry does not count as our own update. The suspicion expires
     // at many members at once, and each of them would send the dead declaration to everybody.
     const isOwn = record === undefined && this.suspicions.get(slot)?.isOwn !== false;

@@ -298,7 +298,7 @@ export class PushPull {
 
   /** Exchanges the full state with an address. `report` is called with the outcome. */
   exchange(nowMs: number, to: Address, join: boolean, report: ExchangeReport): void {
-    const { config, members, stats } = this.#context;
+    const { config, joinBurst, members, stats } = this.#context;
     const state = join ? 'join' : 'exchange';
     const { changeCount } = members;
     stats.pushPullsStarted++;
@@ -310,7 +310,10 @@ export class PushPull {
       state,
       finish: (atMs, reply, error) => {
         const aliveBefore = members.aliveCount;
-        const source = sourceOf(join, this.#hasCluster && members.hasCompany);
+        // The new members in a further answer of our seed are those of its join list, so we must not announce them.
+        const seed = joinBurst.awaitedSlot(atMs);
+        const isAwaited = seed >= 0 && seed === members.slotAt(to);
+        const source = sourceOf(join, this.#hasCluster && members.hasCompany && !isAwaited);
         const isUnchanged = members.changeCount === changeCount;
         const merged: MergeReport = (endMs, problem) => {
           if (problem !== undefined) stats.pushPullsFailed++;
@@ -320,7 +323,7 @@ export class PushPull {
             problem === undefined &&
             isUnchanged &&
             source === SOURCE.firstJoin &&
-            this.#context.joinBurst.phase(endMs) === BURST.listAwaited
+            joinBurst.phase(endMs) === BURST.listAwaited
           )
             this.#membership.dropOwnUpdate();
           report(endMs, problem, aliveBefore);
