@@ -155,8 +155,6 @@ export class RoundRobinProbe extends Ping<ProbeParts> {
     }
     this.#finish(nowMs, this.#isAckedByStream);
     if (this.#isAckedByStream) return;
-    // Only its own zone may accuse a member. But if it is our seed and out of reach, its join list will not come.
-    if (!scope.has(slot) && !this.#isConnected && this.isSameProcess) this.port.context.joinBurst.onGone(nowMs, slot);
     // Discard the result if the member has restarted, is already gone, or is no longer one that we monitor (`scope`).
     // The last happens when it or this node has moved to another zone.
     if (!this.isSameProcess || members.status(slot) > STATUS.suspect || !scope.has(slot) || this.#isLeftToRing) {

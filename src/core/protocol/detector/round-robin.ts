@@ -7,6 +7,7 @@ import { Shedding } from '../table/shedding.ts';
 import { pickedSlots } from '../table/table-fields.ts';
 import { UNVERIFIED_PER_PERIOD } from '../table/unverified-members.ts';
 import type { ProbeParts } from './parts.ts';
+import { Ping } from './ping.ts';
 import { IDLE_PERIODS } from './probe-pace.ts';
 import type { Ring } from './ring.ts';
 import { type AckReaders, RoundRobinProbe } from './round-robin-probe.ts';
@@ -20,6 +21,8 @@ const SHED_PERIODS_MAX = 5;
 const IDLE_PROBE_PERIODS = 4;
 /** While this node is not idle, it also probes its predecessor on the ring, once in this many periods. */
 const PROOF_PERIODS = 8;
+/** We give up on the join list of a seed that has answered no ping for this long, ms. */
+const SEED_SILENT_MS = 7000;
 
 /**
  * SWIM's round-robin probing (protocol §11). Each protocol period starts the next probe, even if earlier ones are still
@@ -34,6 +37,8 @@ export class RoundRobin {
   readonly #shedding: Shedding;
   #idlePeriods = 0;
   #periods = 0;
+  /** The unanswered ping to the seed whose join list we await. */
+  #seedPing: Ping | undefined;
   readonly #silence = new PacketSilence();
 
   constructor(parts: ProbeParts, readers: AckReaders, ring: Ring) {
@@ -50,11 +55,14 @@ export class RoundRobin {
     const isIdle = pace.next(nowMs, lateMs);
     this.silenceMs(nowMs);
     unverified.tick();
-    // In a join burst, only our seed knows us until it has sent out its join list, so we probe only the seed.
+    if (this.#shedding.sheds(lateMs)) return;
     const awaited = joinBurst.awaitedSlot(nowMs);
-    if ((awaited >= 0 && this.#isProbed(awaited)) || this.#shedding.sheds(lateMs)) return;
-    this.#probeOnce(awaited >= 0 ? awaited : farthest.slot);
-    if (awaited >= 0) return;
+    if (awaited >= 0) {
+      this.#pingSeed(nowMs, awaited);
+      return;
+    }
+    this.#endSeedPing();
+    this.#probeOnce(farthest.slot);
     if (isIdle) this.#idle(nowMs);
     // There is nobody to probe. Call nextProbe() anyway, because it also removes old dead members.
     else if (!members.hasTargets) membership.nextProbe(nowMs);
@@ -91,6 +99,21 @@ export class RoundRobin {
   /** The time since this method last noticed that new packets had arrived, ms. */
   silenceMs(nowMs: number): number {
     return this.#silence.sample(nowMs, this.#parts.context.stats.packetsReceived);
+  }
+
+  /**
+   * Until its join list is out, only our seed knows us. A plain ping tells whether the list can still come. Probes would
+   * swamp a busy seed with the indirect pings and streams of all its joiners, and its own neighbours watch it anyway.
+   */
+  #pingSeed(nowMs: number, slot: number): void {
+    this.#seedPing ??= new Ping(this.#parts, slot, () => this.#endSeedPing());
+    if (nowMs - this.#seedPing.startMs < SEED_SILENT_MS) this.#seedPing.send(false);
+    else this.#parts.context.joinBurst.onGone(nowMs, slot);
+  }
+
+  #endSeedPing(): void {
+    this.#seedPing?.close();
+    this.#seedPing = undefined;
   }
 
   /**

@@ -44,10 +44,10 @@ const PAUSE_MS = 20;
 export const REPEAT_MS = 500;
 /**
  * A list is sent to at most AT_ONCE members concurrently. A long list goes to fewer, so that about ROWS_AT_ONCE rows
- * are in transit.
+ * are in transit. All leaders send at the same time, and members that share a machine merge their lists in turns.
  */
 const AT_ONCE = 8;
-const ROWS_AT_ONCE = 8192;
+const ROWS_AT_ONCE = 512;
 
 /** Sends a list to the member in this slot. Calls `done` at the end, whatever the outcome. */
 type ListSender = (nowMs: number, slot: number, done: (nowMs: number, error: string | undefined) => void) => void;

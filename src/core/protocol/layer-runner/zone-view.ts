@@ -14,13 +14,15 @@ export interface ZoneActions {
 
 /** Creates the view of the zones that the layers get. */
 export function zoneViewOf(zones: ZoneScope, context: Context, refs: MemberRefs, actions: ZoneActions): ZoneView {
-  const { members, stats } = context;
+  const { joinBurst, members, stats } = context;
+  // While we await a join list, our table may lack the real relays, and nobody knows us.
+  const counts = (slot: number): boolean => !members.isSelf(slot) || !joinBurst.isUnannounced;
   return {
     get own(): string {
       return zones.own;
     },
     others: () => [...zones.others().keys()],
-    relays: (zone) => zones.relays(zone).map((slot) => refs.at(slot)),
+    relays: (zone) => zones.relays(zone).filter(counts).map((slot) => refs.at(slot)),
     zoneOf: (member) => zones.zoneAt(refs.slotOf(member)),
     lost: new Set(),
     bytes: (zone) => stats.zoneBytes[zone] ?? { sent: 0, received: 0 },

@@ -52,7 +52,7 @@ export interface JoinBurstListener {
   onListMerged(nowMs: number, slots: readonly number[], isEntry: boolean): void;
   /** The others may lack a change of our row that we have sent only to our seed. */
   onOwnRowOutdated(): void;
-  /** The member whose list we awaited has failed or left. */
+  /** The member whose list we awaited is gone. */
   onListLost(nowMs: number): void;
 }
 
@@ -142,7 +142,7 @@ export class JoinBurst {
     if (isOutdated) this.#listener.onOwnRowOutdated();
   }
 
-  /** Call this when a member has failed or left. */
+  /** Call this when a member has failed, left or stopped answering. */
   onGone(nowMs: number, slot: number): void {
     if (this.#from === undefined || nowMs >= this.expectedMs) return;
     if (!sameEndpoint(this.#members.address(slot), this.#from)) return;
