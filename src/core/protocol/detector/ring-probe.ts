@@ -33,6 +33,7 @@ interface Ring {
   remoteAckMs: number;
   hasHeartbeats(nowMs: number, probe: RingProbe): boolean;
   isSatisfied(probe: RingProbe): boolean;
+  awaitsList(nowMs: number, probe: RingProbe): boolean;
   onAck(nowMs: number, probe: RingProbe, isForwarded: boolean): void;
   onTimeout(probe: RingProbe): void;
   onStreamAck(nowMs: number, probe: RingProbe): void;
@@ -67,6 +68,8 @@ export class RingProbe extends Ping<ProbeParts> {
   /** The ping that probers of other zones send for us. */
   #remotePing: Ping | undefined;
   #hasRemoteAck = false;
+  /** True when the member cannot send heartbeats yet, and its host has accepted a connection in their place. */
+  #isConnected = false;
 
   constructor(parts: ProbeParts, ring: Ring, slot: number, waitedMs: number) {
     super(parts, slot);
@@ -99,7 +102,8 @@ export class RingProbe extends Ping<ProbeParts> {
 
   /** While heartbeats are a proof of life, the probe of a successor ends as soon as none is missing any more. */
   get #isSatisfied(): boolean {
-    return !this.#isSecondProbe && this.port.context.heartbeatProof.isAccepted && this.#ring.isSatisfied(this);
+    if (this.#isSecondProbe || !this.port.context.heartbeatProof.isAccepted) return false;
+    return this.#isConnected || this.#ring.isSatisfied(this);
   }
 
   override onAck(nowMs: number, ext: number): void {
@@ -131,6 +135,7 @@ export class RingProbe extends Ping<ProbeParts> {
     if (this.#isDirect) {
       this.#take('timeout');
       this.#ring.onTimeout(this);
+      this.#connectIfUnlisted(nowMs);
     }
     const isConfirming = this.stage === 'confirming';
     if (!isConfirming && isLateOnRing(config, lateMs)) this.endAt(this.endMs + lateProbersMs(config, lateMs));
@@ -199,7 +204,8 @@ export class RingProbe extends Ping<ProbeParts> {
         break;
       default:
         this.#finish();
-        this.#ring.watchAgain(nowMs, this.slot);
+        if (this.#isConnected) this.#ring.onAck(nowMs, this, false);
+        else this.#ring.watchAgain(nowMs, this.slot);
     }
   }
 
@@ -246,6 +252,19 @@ export class RingProbe extends Ping<ProbeParts> {
 
   #takeUnlessEnded(event: Event): void {
     if (!RING_PROBE.isFinal(this.stage)) this.#take(event);
+  }
+
+  /** A member that awaits its join list does not know us. So while it is busy, only its host shows that it runs. */
+  #connectIfUnlisted(nowMs: number): void {
+    const { config, heartbeatProof } = this.port.context;
+    if (config.disableTcpPings || !heartbeatProof.isAccepted || !this.#ring.awaitsList(nowMs, this)) return;
+    this.viaStream(
+      nowMs + config.tcpTimeoutMs,
+      () => {},
+      () => {
+        this.#isConnected = true;
+      },
+    );
   }
 
   #askProbers(nowMs: number): void {

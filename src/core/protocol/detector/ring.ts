@@ -168,7 +168,7 @@ export class Ring {
     this.#heartbeatMs = nowMs;
     const { slot, generation } = this.#successor;
     if (slot < 0 || from !== slot || members.generation(slot) !== generation) return;
-    if (this.#awaitsList(nowMs, this.#successor)) this.watchAt(nowMs);
+    if (this.awaitsList(nowMs, this.#successor)) this.watchAt(nowMs);
     this.heartbeats.onHeartbeat(nowMs, this.#successor, this.#isSuccessorWatching && !isWatching);
     this.#heardMs = nowMs;
     this.#isSuccessorWatching = isWatching;
@@ -233,7 +233,7 @@ export class Ring {
     this.#noteSuccessor(true);
     this.#forwarded = isForwarded ? this.#forwarded + 1 : 0;
     if (this.#forwarded === FORWARDED_MAX) emit({ type: 'unreached', name: members.name(probe.slot), by: 'packet' });
-    if (this.#awaitsList(nowMs, probe)) this.watchAt(nowMs + AWAITS_LIST_MS);
+    if (this.awaitsList(nowMs, probe)) this.watchAt(nowMs + AWAITS_LIST_MS);
   }
 
   /** The direct ping of this probe has got no answer. */
@@ -354,7 +354,7 @@ export class Ring {
    * True when a member sends us no heartbeats yet, because it is still waiting for the join list (see JoinLists) that
    * would tell it about us.
    */
-  #awaitsList(nowMs: number, member: Neighbour): boolean {
+  awaitsList(nowMs: number, member: Neighbour): boolean {
     return this.#context.joinBurst.phase(nowMs) >= BURST.listExpected && !this.heartbeats.hasHeard(member);
   }
 

@@ -22,7 +22,7 @@ const IDLE_PROBE_PERIODS = 4;
 /** While this node is not idle, it also probes its predecessor on the ring, once in this many periods. */
 const PROOF_PERIODS = 8;
 /** We give up on the join list of a seed that has answered no ping for this long, ms. */
-const SEED_SILENT_MS = 7000;
+const SEED_SILENT_MS = 11_000;
 
 /**
  * SWIM's round-robin probing (protocol §11). Each protocol period starts the next probe, even if earlier ones are still

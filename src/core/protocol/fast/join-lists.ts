@@ -47,7 +47,7 @@ export const REPEAT_MS = 500;
  * are in transit. All leaders send at the same time, and members that share a machine merge their lists in turns.
  */
 const AT_ONCE = 8;
-const ROWS_AT_ONCE = 512;
+const ROWS_AT_ONCE = 1024;
 
 /** Sends a list to the member in this slot. Calls `done` at the end, whatever the outcome. */
 type ListSender = (nowMs: number, slot: number, done: (nowMs: number, error: string | undefined) => void) => void;
