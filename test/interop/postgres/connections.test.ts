@@ -102,3 +102,40 @@ test('requests for a connection do not pile up in a pool that the program has ex
   await vi.waitUntil(() => pool.idleCount === 2 && pool.waitingCount === 0, { timeout: LONG_MS });
   expect(await patient(store).load('first', 'k')).toBeUndefined();
 });
+
+test('a connection that fails in the moment in which it is lent does not end the process', async () => {
+  const proxy = await startProxy(database.url);
+  onTestFinished(proxy.close);
+  const pool = database.poolOf(proxy.url);
+  const unheard = [];
+  // The server's farewell can arrive in the same chunk as the end of the login.
+  pool.once('connect', (client) =>
+    process.nextTick(() => {
+      if (client.listenerCount('error') === 0) unheard.push('error');
+      proxy.reset();
+    }),
+  );
+  expect(await patient(postgresStore(pool)).load('first', 'k')).toBeUndefined();
+  expect(unheard).toEqual([]);
+});
+
+test('numbers come back whole through a pool with `binary: true`', async () => {
+  const store = patient(postgresStore(database.poolOf(undefined, { binary: true })));
+  const actor = { version: 200, json: '["é"]', alarm: { at: 1_800_000_000_200, failures: 130, dueAt: 255 } };
+  const keys = range(200).map((i) => `k${i}`);
+  expect(await store.identify('binary', 2 ** 40 + 200)).toBe(2 ** 40 + 200);
+  expect(await Promise.all(range(200).map((shard) => store.acquire('binary', shard, 200)))).toEqual(keys.map(() => 1));
+  const commits = keys.map((key, shard) => store.commitActors('binary', shard, 1, new Map([[key, actor]])));
+  expect(await Promise.all(commits)).not.toContain(false);
+  expect(await Promise.all(keys.map((key) => store.loadActor('binary', key)))).toEqual(keys.map(() => actor));
+});
+
+test('the store uses the tables that the search path finds, and otherwise creates them in the current schema', async () => {
+  const url = await database.create('schemas');
+  const acquire = (path) =>
+    patient(postgresStore(database.poolOf(url, { options: `-c search_path=${path}` }))).acquire('set', 0, 1);
+  await database.poolOf(url).query('CREATE SCHEMA a; CREATE SCHEMA b');
+  const tokens = [];
+  for (const path of ['a,public', 'public', 'b,public', 'b']) tokens.push(await acquire(path));
+  expect(tokens).toEqual([1, 1, 2, 1]);
+});

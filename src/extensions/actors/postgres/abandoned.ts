@@ -5,7 +5,7 @@ import type { ResponseTime } from './response-time.ts';
 const CHECK_PAUSE = { firstMs: 20, maxMs: 500 };
 /** A process that waits for its client has lost its connection in the network, and does not count. */
 const STILL_RUNNING = `
-  SELECT tag FROM unnest($1::bigint[]) AS tag
+  SELECT tag::text FROM unnest($1::bigint[]) AS tag
   JOIN pg_locks ON locktype = 'advisory' AND tag = (classid::bigint << 32 | objid::bigint)
   WHERE NOT EXISTS (SELECT FROM pg_stat_get_activity(pg_locks.pid) WHERE wait_event_type = 'Client')`;
 /** The SQLSTATE classes of a denied access, a missing object and an unsupported feature. */

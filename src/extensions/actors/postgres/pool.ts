@@ -19,7 +19,7 @@ interface LendingPool extends PostgresPool {
   readonly idleCount: number;
   readonly waitingCount: number;
   readonly options?: { readonly max?: number };
-  connect(): Promise<LentClient>;
+  connect(done: (error: Error | undefined, client: LentClient) => void): void;
 }
 
 interface LentClient
@@ -98,11 +98,16 @@ export function connect(pool: PostgresPool, endMs: number): Promise<Connection> 
 async function borrow(pool: PostgresPool): Promise<Connection> {
   if (!isLending(pool)) return { wasIdle: false, query: (text, values) => pool.query(text, values), release() {} };
   const wasIdle = pool.idleCount > pool.waitingCount;
-  const client = await pool.connect();
   // Ignore the connection's 'error' event, because the query rejects with the same error. Without a listener, the event
-  // would end the process.
+  // would end the process. The pool removes its own just before the callback, so a promise would settle too late.
   const ignore = (): void => {};
-  client.on('error', ignore);
+  const client = await new Promise<LentClient>((resolve, reject) =>
+    pool.connect((error, lent) => {
+      if (error) return reject(error);
+      lent.on('error', ignore);
+      resolve(lent);
+    }),
+  );
   let running = 0;
   return {
     wasIdle,

@@ -1,5 +1,5 @@
 // The SQL of postgresStore(). It uses no named prepared statements and no multi-statement transactions, so it works
-// through a connection pooler.
+// through a connection pooler. Numbers are returned as text, because `pg` with `binary: true` garbles integers.
 import { Buffer } from 'node:buffer';
 import type { StoredAlarm } from '../store.ts';
 import type { Statement } from './batcher.ts';
@@ -66,7 +66,7 @@ export const RECORD_COUNT: Statement<number> = {
 };
 
 export const READ_COUNT: Statement<undefined> = {
-  text: 'SELECT count FROM hearsay_actor_sets_v1 WHERE name = $1',
+  text: 'SELECT count::text FROM hearsay_actor_sets_v1 WHERE name = $1',
   isIdempotent: true,
   values: (name) => [name],
 };
@@ -78,14 +78,14 @@ export const READ_COUNT: Statement<undefined> = {
 export const IDENTIFY: Statement<number> = {
   text: `
     INSERT INTO hearsay_actor_tokens_v1 AS tokens SELECT $1::text, -1, $2::bigint WHERE ${guarded(3)}
-    ON CONFLICT (name, shard) DO UPDATE SET token = tokens.token RETURNING token`,
+    ON CONFLICT (name, shard) DO UPDATE SET token = tokens.token RETURNING token::text`,
   isIdempotent: true,
   values: (name, [proposal], { tag, lockMs }) => [name, proposal, ...guardValues(tag, lockMs)],
 };
 
 export const READ_TOKEN: Statement<number> = {
   text: `
-    SELECT i, token FROM unnest($2::integer[]) WITH ORDINALITY AS given (shard, i)
+    SELECT i::text, token::text FROM unnest($2::integer[]) WITH ORDINALITY AS given (shard, i)
     JOIN hearsay_actor_tokens_v1 USING (shard) WHERE name = $1 AND ${ON_PRIMARY} AND ${tagged(3)}`,
   isRead: true,
   isIdempotent: true,
@@ -109,7 +109,7 @@ export const ADVANCE_TOKEN: Statement<Fence> = {
       SELECT $1::text, shard, token FROM given WHERE ${guarded(4)} ORDER BY shard
       ON CONFLICT (name, shard) DO UPDATE SET token = excluded.token WHERE tokens.token = excluded.token - 1
       RETURNING shard, token)
-    SELECT i, (has_table_privilege(alarms, 'DELETE') AND has_table_privilege(alarms, 'SELECT'))::integer AS alarms
+    SELECT i::text, (has_table_privilege(alarms, 'DELETE') AND has_table_privilege(alarms, 'SELECT'))::text AS alarms
     FROM given JOIN advanced USING (shard, token), to_regclass('hearsay_actor_alarms_v1') AS alarms`,
   isIdempotent: true,
   values: (name, fences, { tag, patienceMs }) => [name, ...columnsOf(fences), ...guardValues(tag, patienceMs)],
@@ -121,8 +121,8 @@ const rowOfKey = (columns: string, table: 'states' | 'alarms'): string => `LATER
       WHERE name = $1 AND key_hash = sha256(decode(hashed, 'base64')) LIMIT 1) AS ${table}`;
 
 const loadText = (columns = '', alarms = ''): string => `
-    SELECT i, states.*${columns} FROM unnest($2::text[]) WITH ORDINALITY AS given (hashed, i)
-    CROSS JOIN ${rowOfKey('version, state', 'states')} ${alarms} WHERE ${ON_PRIMARY} AND ${tagged(3)}`;
+    SELECT i::text, states.*${columns} FROM unnest($2::text[]) WITH ORDINALITY AS given (hashed, i)
+    CROSS JOIN ${rowOfKey('version::text, state', 'states')} ${alarms} WHERE ${ON_PRIMARY} AND ${tagged(3)}`;
 
 export const LOAD: Statement<string> = {
   text: loadText(),
@@ -133,7 +133,7 @@ export const LOAD: Statement<string> = {
 
 export const LOAD_ACTOR: Statement<string> = {
   ...LOAD,
-  text: loadText(', alarms.*', `LEFT JOIN ${rowOfKey('at, failures, due_at', 'alarms')} ON true`),
+  text: loadText(', alarms.*', `LEFT JOIN ${rowOfKey('at::text, failures::text, due_at::text', 'alarms')} ON true`),
 };
 
 /**
@@ -149,7 +149,7 @@ export const NEXT_ALARMS: Statement<{
   readonly limit: number;
 }> = {
   text: `
-    SELECT i, json_agg(json_build_array(key, shard, due_at))::text AS alarms
+    SELECT i::text, json_agg(json_build_array(key, shard, due_at))::text AS alarms
     FROM unnest($2::integer[], $3::integer[]) AS given (i, shard), LATERAL (
       SELECT * FROM (
         SELECT key, due_at FROM hearsay_actor_alarms_v1 AS alarms
@@ -196,7 +196,7 @@ const commitText = ({ arrays = '', columns = '', steps = '', condition = '' }): 
       SELECT name, key_hash, key, version, state FROM changes WHERE state IS NOT NULL
       ON CONFLICT (name, key_hash) DO UPDATE SET version = excluded.version, state = excluded.state
       WHERE (states.version, states.state) <> (excluded.version, excluded.state))${steps}
-    SELECT i FROM fence`;
+    SELECT i::text FROM fence`;
 
 export const COMMIT: Statement<Commit> = {
   text: commitText({}),

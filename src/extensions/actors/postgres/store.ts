@@ -16,7 +16,7 @@ import { Tables } from './tables.ts';
 
 /**
  * Returns a store that keeps actors in PostgreSQL 11 or newer. The result is an AlarmStore, so it keeps alarms too. It
- * creates its tables in the current schema.
+ * uses the tables that the `search_path` finds, and otherwise creates them in the current schema.
  *
  * `pool` is the program's `pg` pool, and must connect to the primary. The store uses at most half of its connections.
  */
@@ -84,7 +84,7 @@ export function postgresStore(pool: PostgresPool): ActorStore {
         const token = (await tokenOf(name, shard, due)) + 1;
         const row = await batcher.run(sql.ADVANCE_TOKEN, name, { shard, token }, due);
         if (!row) continue;
-        tables.canDeleteAlarms = Number(row['alarms']) === 1;
+        tables.canDeleteAlarms = row['alarms'] === 'true';
         return token;
       }
     },
