@@ -76,9 +76,9 @@ export class NodeServer implements ServerFace {
     server.on('upgrade', (request, socket, rest) =>
       this.#upgrade(headOf(request, isLocalSocket), request, socket, rest),
     );
+    // The listener stays. A later error is a failed accept(), after which the server goes on listening.
     await new Promise<void>((resolve, reject) => {
-      server.once('error', reject);
-      server.listen({ ...endpoint, backlog: BACKLOG }, () => resolve(void server.off('error', reject)));
+      server.on('error', reject).listen({ ...endpoint, backlog: BACKLOG }, resolve);
     });
     this.#servers.push(server);
     return isLocalSocket ? 0 : (server.address() as AddressInfo).port;

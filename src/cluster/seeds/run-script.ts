@@ -53,7 +53,7 @@ function run(
       windowsHide: true,
     });
     // When the system cannot start another process, the error arrives asynchronously, and the child has no streams.
-    child.once('error', reject);
+    child.on('error', reject);
     const stdout = tail(child.stdout, outputBytes);
     const stderr = tail(child.stderr, outputBytes);
     // Ignore write errors (EPIPE), because a script may exit without reading its input.
@@ -95,6 +95,8 @@ function scriptEnvironment(): NodeJS.ProcessEnv {
 /** Keeps the last bytes of a stream. */
 function tail(stream: NodeJS.ReadableStream, bytesMax: number): () => string {
   let kept = Buffer.alloc(0);
+  // After a failed read, the script's exit still tells the result.
+  stream.on('error', () => undefined);
   stream.on('data', (piece: Buffer) => {
     kept = Buffer.concat([kept, piece]).subarray(-bytesMax);
   });

@@ -118,5 +118,7 @@ async function openThreads(workerFile: string): Promise<Threads> {
     ...workerOptions(process.env),
     filename: realPathOf(workerFile),
   });
+  // A thread that cannot start is reported here, and its jobs stay queued. Closing the pool rejects them.
+  pool.on('error', () => void pool.destroy());
   return { run: (input, transferList = []) => pool.run(input, { transferList }), destroy: () => pool.destroy() };
 }

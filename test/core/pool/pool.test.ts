@@ -1,3 +1,6 @@
+import { execFile } from 'node:child_process';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import type { BackendName } from '../../../src/core/kernels/contract.ts';
 import { loadNative } from '../../../src/core/kernels/native.ts';
@@ -7,6 +10,7 @@ import { readCompress } from '../../../src/core/wire/decode.ts';
 import { MsgpackReader } from '../../../src/core/wire/msgpack.ts';
 import { type OpenJob, type PackJob, pack } from '../../../src/core/wire/stream-job.ts';
 import { STREAM_LIMITS } from '../../../src/core/wire/stream-limits.ts';
+import { testFolder } from '../../helpers/folders.ts';
 import { LONG } from '../../helpers/long.ts';
 import { encodePushPull, nodeState } from '../wire/push-pull.ts';
 
@@ -69,6 +73,16 @@ describe('the job pool', () => {
     for (let i = 0; i < 2; i++) expect(Buffer.compare(await pool.pack('js', packJob), packed)).toBe(0);
     expect([opens, pool.stats]).toEqual([1, { done: 0, inline: 2 }]);
   });
+
+  it.each(['a broken file', 'two free descriptors'])(
+    'the job pool works on the calling thread when its own one fails to start with %s',
+    LONG,
+    async (cause) => {
+      const program = ['scripts/run', 'test/core/pool/no-thread.mjs', cause, join(testFolder(), 'worker.cjs')];
+      const { stdout } = await promisify(execFile)('sh', ['-c', 'ulimit -n 256 && exec "$@"', 'sh', ...program]);
+      expect(JSON.parse(stdout)).toEqual({ done: 0, inline: 1 });
+    },
+  );
 
   it('the job pool works on the calling thread when its own one dies in the middle of a job', async () => {
     const run = (): Promise<unknown> => Promise.reject(new Error('the thread ended'));
