@@ -2,6 +2,7 @@ import { request as httpRequest, type IncomingMessage, type RequestOptions } fro
 import { dirname } from 'node:path';
 import { buffer } from 'node:stream/consumers';
 import { formatHostPort, parseAddressParts } from '../core/util/address.ts';
+import { checkIdentity } from '../core/util/tls-identity.ts';
 import { findAgents, HTTP_PORT, socketPath as socketOf } from './system/places.ts';
 
 /** How long an agent may take to begin its answer, ms. */
@@ -170,7 +171,8 @@ export class AgentClient {
         // Node does not send Content-Length for the body of a DELETE.
         ...(body === undefined ? {} : { 'content-length': Buffer.byteLength(body) }),
       };
-      const sent = request({ ...this.#where, method, path: `${path}${search}`, headers, signal }, (response) => {
+      const options = { ...this.#where, method, path: `${path}${search}`, headers, signal };
+      const sent = request({ ...options, ...(isTls && { checkServerIdentity: checkIdentity }) }, (response) => {
         sent.setTimeout(0);
         resolve(response);
       });

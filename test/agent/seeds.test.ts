@@ -1,10 +1,12 @@
+import { execFileSync } from 'node:child_process';
 import { createSocket } from 'node:dgram';
 import dns from 'node:dns/promises';
 import { once } from 'node:events';
-import { writeFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import type { IncomingMessage } from 'node:http';
 import { createServer } from 'node:https';
 import { join } from 'node:path';
+import tls from 'node:tls';
 import { decode, encode } from 'dns-packet';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { AgentLogbook } from '../../src/agent/log.ts';
@@ -14,7 +16,7 @@ import { parseSource, type Source } from '../../src/cluster/seeds/sources.ts';
 import { resolveSrv } from '../../src/cluster/seeds/srv.ts';
 import { startNode, untilMembers } from '../helpers/clusters.ts';
 import { readText } from '../helpers/files.ts';
-import { suiteFolder } from '../helpers/folders.ts';
+import { suiteFolder, testFolder } from '../helpers/folders.ts';
 import { LONG } from '../helpers/long.ts';
 import { listening } from '../helpers/servers.ts';
 
@@ -129,6 +131,39 @@ describe('Kubernetes', () => {
       'give the service account a Role that lists endpointslices',
     );
     await expect(ask('web', 200, '<html>')).rejects.toThrow('did not answer with JSON');
+  });
+
+  /** Asks a server at `host`, whose certificate for `ip` comes from an intermediate CA. The pod trusts `trusted`. */
+  async function askSigned(host: string, ip: string, trusted: string) {
+    const cwd = testFolder();
+    const issue = (name: string, more: string) => {
+      const key = `-newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout ${name}.key`;
+      const args = `req -x509 ${key} -out ${name}.crt -subj /CN=${name} ${more}`.trim().split(' ');
+      execFileSync('openssl', args, { cwd, stdio: 'ignore' });
+    };
+    issue('root', '');
+    issue('other', '');
+    issue('middle', '-CA root.crt -CAkey root.key');
+    issue('api', `-CA middle.crt -CAkey middle.key -addext subjectAltName=IP:${ip}`);
+    const read = (file: string) => readFileSync(join(cwd, file), 'utf8');
+    writeFileSync(join(cwd, 'ca.crt'), read(`${trusted}.crt`));
+    writeFileSync(join(cwd, 'token'), 'secret');
+    const identity = { key: read('api.key'), cert: read('api.crt') + read('middle.crt') };
+    const server = createServer(identity, (_, response) => response.end('{}'));
+    onTestFinished(() => void server.close());
+    const env = { KUBERNETES_SERVICE_HOST: host, KUBERNETES_SERVICE_PORT: String(await listening(server)) };
+    return kubernetesMembers('prod/web', env, cwd);
+  }
+
+  test('is trusted through an intermediate CA, and not through a foreign one or at another address', LONG, async () => {
+    expect(await askSigned('127.0.0.1', '127.0.0.1', 'middle')).toEqual([]);
+    await expect(askSigned('127.0.0.1', '127.0.0.1', 'other')).rejects.toThrow('issuer certificate');
+    await expect(askSigned('127.0.0.1', '127.0.0.2', 'middle')).rejects.toThrow('does not match');
+  });
+
+  test("is trusted at an IPv6 address that Node's own check refuses", LONG, async () => {
+    vi.spyOn(tls, 'checkServerIdentity').mockReturnValue(new Error('does not match'));
+    expect(await askSigned('::ffff:127.0.0.1', '::ffff:127.0.0.1', 'root')).toEqual([]);
   });
 
   test('is not asked outside of a pod', async () => {

@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { formatAddress, parseIp } from '../../core/util/address.ts';
+import { checkIdentity } from '../../core/util/tls-identity.ts';
 import { DEFAULT_PORT } from '../input/resolve.ts';
 import { inTime } from './in-time.ts';
 
@@ -40,6 +41,9 @@ export async function kubernetesMembers(
     host,
     port,
     ca: account('ca.crt'),
+    // Like kubectl, trust an intermediate CA without its root.
+    allowPartialTrustChain: true,
+    checkServerIdentity: checkIdentity,
     // Read the token for each request, because Kubernetes writes a new one each hour.
     headers: { authorization: `Bearer ${account('token')}`, accept: 'application/json' },
     path: `/apis/discovery.k8s.io/v1/namespaces/${encodeURIComponent(namespace)}/endpointslices?labelSelector=${encodeURIComponent(`kubernetes.io/service-name=${service}`)}`,
