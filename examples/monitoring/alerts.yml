@@ -2,9 +2,13 @@
 groups:
   - name: hearsay
     rules:
+      # Targets are scraped at different moments, so only checksums that have stood for two minutes are compared.
       - alert: HearsayMembersDisagree
-        expr: count by (job) (count_values by (job) ("list", hearsay_members_checksum)) > 1
-        for: 2m
+        expr: |
+          count by (job) (count_values by (job) ("list",
+            hearsay_members_checksum and hearsay_members_checksum offset 2m and changes(hearsay_members_checksum[2m]) == 0
+          )) > 1
+        for: 1m
         labels: { severity: critical }
         annotations:
           summary: Members of {{ $labels.job }} do not see the same cluster. There are {{ $value }} different views.
@@ -55,10 +59,11 @@ groups:
           description: Its /healthz names the files and the errors.
 
       # The first metric of each rule comes from agents. The others come from hosts, which must share one job.
+      # A shard that moves between the scrapes of two hosts is in neither's last sample, hence max_over_time.
       - alert: HearsayShardsUnavailable
         expr: |
           min by (job, name) (hearsay_shards_unavailable) > 0
-            or max by (job, name) (hearsay_shards_expected) - sum by (job, name) (hearsay_shards_open) > 0
+            or max by (job, name) (hearsay_shards_expected) - sum by (job, name) (max_over_time(hearsay_shards_open[2m])) > 0
         for: 1m
         labels: { severity: critical }
         annotations:

@@ -59,7 +59,7 @@ tests:
       - { series: 'hearsay_shard_events_total{job="web",name="carts",event="state_lost"}', values: '0 0 7x3' }
     alert_rule_test:
       - { eval_time: 1m, alertname: HearsayShardsUnavailable }
-      - eval_time: 4m
+      - eval_time: 5m
         alertname: HearsayShardsUnavailable
         exp_alerts:
           - exp_labels: { severity: critical, job: agents, name: report }

@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { expect, test } from 'vitest';
+import { testFolder } from '../../../helpers/folders.ts';
 import { freePort, runChild, startChild, stopChild } from '../../helpers/children.ts';
 import { bench, until } from '../../helpers/harness.ts';
 import { AgentProcess } from '../agent-process.ts';
@@ -58,5 +59,41 @@ test('the alerts that hearsay ships fire when they should', async () => {
     code: 0,
   });
   const { code, stdout, stderr } = await promtool('test', 'rules', file('alerts.test.yml'));
+  expect([code, stderr, stdout]).toEqual([0, '', expect.stringContaining('SUCCESS')]);
+});
+
+/** Eight hosts are replaced, one every `stepS`. Each is scraped once a minute, at an offset of its own. */
+function rollingDeploy(stepS: number) {
+  const [hosts, beginS, endS] = [8, 300, 1200];
+  const startS = (i) => (i < hosts ? 0 : beginS + (i - hosts) * stepS);
+  const stopS = (i) => (i < hosts ? beginS + (i + 0.5) * stepS : endS);
+  const all = Array.from({ length: 2 * hosts }, (_, i) => i);
+  const aliveAt = (s) => all.filter((i) => startS(i) <= s && s < stopS(i));
+  const metrics = {
+    hearsay_members_checksum: (alive) => alive.reduce((sum, i) => sum + 2 ** i, 0),
+    hearsay_shards_expected: () => 72,
+    hearsay_shards_open: (alive) => 72 / alive.length,
+  };
+  const input_series = all.flatMap((i) =>
+    Object.entries(metrics).map(([metric, measure]) => {
+      const sampleAt = (s) => {
+        if (s % 60 !== (i * 25) % 60 || s < startS(i)) return '_';
+        return s < stopS(i) ? measure(aliveAt(s)) : 'stale';
+      };
+      const values = Array.from({ length: endS / 5 }, (_, n) => sampleAt(5 * n)).join(' ');
+      return { series: `${metric}{job="web",instance="${i}",name="carts"}`, values };
+    }),
+  );
+  const alert_rule_test = Array.from({ length: endS / 60 }, (_, minute) =>
+    ['HearsayMembersDisagree', 'HearsayShardsUnavailable'].map((alertname) => ({ eval_time: `${minute}m`, alertname })),
+  ).flat();
+  return { interval: '5s', input_series, alert_rule_test };
+}
+
+test('no alert fires in a faultless rolling deploy', async () => {
+  const path = join(testFolder(), 'deploy.yml');
+  const rule_files = [file('../../../../examples/monitoring/alerts.yml')];
+  writeFileSync(path, JSON.stringify({ rule_files, tests: [20, 30, 45, 60, 90].map(rollingDeploy) }));
+  const { code, stdout, stderr } = await promtool('test', 'rules', path);
   expect([code, stderr, stdout]).toEqual([0, '', expect.stringContaining('SUCCESS')]);
 });
