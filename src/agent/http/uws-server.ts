@@ -274,19 +274,26 @@ class Client {
 
   async #stream(body: AsyncIterable<string | Uint8Array>): Promise<void> {
     this.#response.onWritable(() => {
+      // With this handler, uWebSockets.js sends what it has buffered only when the response is written to or corked.
+      this.#response.cork(() => undefined);
       this.#onWritable();
       return true;
     });
-    await pump(body, (piece) => this.#writePiece(piece), this.caller.signal);
+    // Each writable event lets one part in, so the parts must be small, or the buffer would outgrow a slow client.
+    const write = async (piece: string | Uint8Array): Promise<void> => {
+      const bytes = typeof piece === 'string' ? Buffer.from(piece) : piece;
+      for (let at = 0; at < bytes.length && !this.#isOver; at += COPY_BYTES)
+        await this.#writePart(bytes.subarray(at, at + COPY_BYTES));
+    };
+    await pump(body, write, this.caller.signal);
     if (!this.#isOver) this.#response.cork(() => this.#endWith(() => this.#response.end()));
   }
 
-  /** Writes a piece, and resolves when the client has read enough for the next one. */
-  #writePiece(piece: string | Uint8Array): Promise<void> {
+  /** Resolves when the client has read enough for the next part. */
+  #writePart(part: Uint8Array): Promise<void> {
     let isWritable = true;
     this.#response.cork(() => {
-      // Skip an empty piece, because it would end the chunked response.
-      if (piece.length > 0) isWritable = this.#response.write(piece);
+      isWritable = this.#response.write(part);
     });
     if (isWritable) return Promise.resolve();
     this.#awaitWritable();

@@ -57,6 +57,7 @@ export function httpServerContract(name: string, choice: Pick<ListenOptions, 'se
         throw new HttpError(409, 'Not now. Try again later.');
       }),
       route('GET', '/numbers', ({ caller }) => ({ status: 200, body: countUntil(caller.signal) })),
+      route('GET', '/line', ({ caller }) => ({ status: 200, body: largeUntil(caller.signal) })),
       route('GET', '/zeros', () => ({ status: 200, body: endlessZeros() })),
     ];
     const channel: Channel = {
@@ -142,6 +143,15 @@ export function httpServerContract(name: string, choice: Pick<ListenOptions, 'se
       const { signal } = (await began.promise).caller;
       response.destroy();
       if (!signal.aborted) await once(signal, 'abort');
+    });
+
+    test('a large piece of a stream arrives whole, although no other follows', async () => {
+      let bytes = 0;
+      for await (const piece of await open(server, '/line')) {
+        bytes += piece.length;
+        if (bytes >= 4 * LARGE.length) break;
+      }
+      expect(bytes).toBe(4 * LARGE.length);
     });
 
     test('a client that does not read a stream is not buffered for, and loses its connection', async () => {
@@ -413,4 +423,9 @@ async function* countUntil(signal: AbortSignal): AsyncGenerator<string> {
 
 async function* endlessZeros(): AsyncGenerator<Uint8Array> {
   for (;;) yield new Uint8Array(64 << 10);
+}
+
+async function* largeUntil(signal: AbortSignal): AsyncGenerator<Uint8Array> {
+  yield Buffer.concat([LARGE, LARGE, LARGE, LARGE]);
+  await once(signal, 'abort');
 }
