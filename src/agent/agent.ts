@@ -119,15 +119,15 @@ export class Agent implements AgentContext {
     return this.#settings.shown;
   }
 
-  /** Rejects with ERR_ABORTED when `cancel` aborts before a seed has answered. */
+  /** Rejects with ERR_ABORTED when `cancel` aborts before the agent is ready. */
   static async start(setup: AgentSetup, cancel?: AbortSignal): Promise<Agent> {
     const { values, warnings } = setup.settings;
     const log = openLog(values);
     for (const warning of warnings) log.warn({}, warning);
     // Check the settings first, so that a mistake is reported before others learn of this member.
-    await refuseTaken(httpOptions(values).addresses);
+    await unlessAborted(cancel, refuseTaken(httpOptions(values).addresses));
     if (values.name !== undefined) await refuseTwin(values.name);
-    const first = await findFirstMembers(values);
+    const first = await unlessAborted(cancel, findFirstMembers(values));
     const options = clusterOptions(values, first.seeds, log.ofCluster());
     const start = (chosen: ClusterOptions): Promise<Cluster> => startCluster(chosen, cancel);
     const cluster = (await joinWithNewKeys(values, options, start, log)) ?? (await start(options));
@@ -141,8 +141,8 @@ export class Agent implements AgentContext {
         await keepKeys(keysFile, existsSync(keysFile) ? readKeys(values) : [], values.keys ?? [], agent, onKeys);
       agent.#former.keep();
       await agent.#operations.restore(values, folder);
-      await agent.#listen(httpOptions(values, undefined, cluster.self.host));
-      await agent.#operations.start(values);
+      await unlessAborted(cancel, agent.#listen(httpOptions(values, undefined, cluster.self.host)));
+      await unlessAborted(cancel, agent.#operations.start(values));
     } catch (error) {
       await agent.leave();
       throw error;
@@ -241,7 +241,7 @@ export class Agent implements AgentContext {
 
   async reload(): Promise<readonly string[]> {
     try {
-      const changed = await this.#reload();
+      const changed = await this.#operations.reloading(() => this.#reload());
       this.log.info({ changed: changed.join(', ') || 'nothing' }, 'settings reloaded');
       return changed;
     } catch (error) {
@@ -297,6 +297,15 @@ export class Agent implements AgentContext {
  */
 function isTransient({ bind }: ReadSettings['values']): boolean {
   return bind?.endsWith(':0') ?? false;
+}
+
+/** Stops waiting for a step that depends on others, such as a name server. getaddrinfo() cannot be cancelled. */
+function unlessAborted<T>(cancel: AbortSignal | undefined, step: Promise<T>): Promise<T> {
+  return new Promise((resolve, reject) => {
+    const abort = (): void => reject(new HearsayError('ERR_ABORTED', 'the start was cancelled'));
+    void step.then(resolve, reject).finally(whenAborted(cancel, abort));
+    if (cancel?.aborted) abort();
+  });
 }
 
 /**

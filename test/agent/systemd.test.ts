@@ -1,10 +1,12 @@
 import { spawn } from 'node:child_process';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test } from 'vitest';
 import { Systemd } from '../../src/agent/system/systemd.ts';
 import { loadNative } from '../../src/core/kernels/native.ts';
+import { ANY_PORT, Machine } from '../cli/machine.ts';
 import { suiteFolder } from '../helpers/folders.ts';
+import { LONG } from '../helpers/long.ts';
 import { joined } from '../helpers/simulations.ts';
 import { fakeContext } from './fake-context.ts';
 
@@ -67,3 +69,23 @@ test.runIf(canNotify)(
     expect(context.log.recent('warn').map(({ msg }) => msg)).toEqual(['systemd did not take a message']);
   },
 );
+
+test.runIf(canNotify)('systemd hears the start and the end of a reload that fails', LONG, async () => {
+  const socket = join(folder, 'reload');
+  const python = spawn('python3', ['-c', RECEIVER, socket], { stdio: ['ignore', 'pipe', 'inherit'] });
+  const machine = new Machine();
+  onTestFinished(() => machine.end().then(() => void python.kill()));
+  const lines = createInterface(python.stdout)[Symbol.asyncIterator]();
+  const next = async () => JSON.parse((await lines.next()).value).split('\n')[0];
+  await next();
+  const args = ['agent', '--alone', ...ANY_PORT, '--http', '0', '--config', machine.write('agent.json', '{}')];
+  const agent = machine.start(args, { NOTIFY_SOCKET: socket });
+  await agent.until(/ is ready/);
+  machine.write('agent.json', '{ "tags": 3 }');
+  agent.signal('SIGHUP');
+  await agent.until('the settings stay as they are');
+  agent.signal('SIGTERM');
+  const heard = [];
+  while (heard.at(-1) !== 'STOPPING=1') heard.push(await next());
+  expect(heard).toEqual(['READY=1', 'STATUS=members: 1', 'RELOADING=1', 'READY=1', 'STOPPING=1']);
+});

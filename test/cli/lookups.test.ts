@@ -42,6 +42,27 @@ test('the HTTP API and /healthz answer during the first lookup', LONG, async () 
     expect((await fetch(`http://${url}`)).status, agent.output).toBe(200);
 });
 
+/** Replaces getaddrinfo() with a lookup that never ends, and that says so. */
+const SILENT_RESOLVER = `const dns = require('node:dns');
+  const silent = () => new Promise(() => console.error('looking up', setInterval(() => {}, 1000) && ''));
+  const { lookup } = dns;
+  dns.promises.lookup = silent;
+  dns.lookup = (host, ...rest) => (host.endsWith('.test') ? void silent() : lookup(host, ...rest));
+  require('node:module').syncBuiltinESMExports();`;
+
+test.each([
+  ['--join', 'dns+silent.test'],
+  ['--join', 'exec=echo silent.test'],
+  ['--http', 'silent.test:8500'],
+  ['--metrics', 'silent.test:9101'],
+])('SIGTERM ends an agent that waits for a name server because of %s %s', LONG, async (flag, value) => {
+  const NODE_OPTIONS = `--require ${machine.write('silent.cjs', SILENT_RESOLVER)}`;
+  const agent = start(['--http', '0', '--behind-proxy', flag, value], { ...OPEN, NODE_OPTIONS });
+  await agent.until('looking up');
+  agent.signal('SIGTERM');
+  expect(await agent.ended()).toBe(0);
+});
+
 test('an empty lookup is repeated with --rejoin-interval 0', LONG, async () => {
   const seed = await startNode('seed');
   const lookup = `exec=cat ${machine.write('list', '')}`;

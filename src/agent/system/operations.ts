@@ -65,13 +65,17 @@ export class Operations {
     this.#handlers.broadcast(data);
   }
 
-  async reload(settings: Settings): Promise<void> {
+  /** Tells systemd of a reload. It waits for both messages, also when the settings are invalid. */
+  reloading<T>(reload: () => Promise<T>): Promise<T> {
     this.#systemd.reloading();
+    return reload().finally(() => this.#systemd.reloaded());
+  }
+
+  async reload(settings: Settings): Promise<void> {
     this.#handlers.replace((settings.handlers ?? []).map(parseHandler));
     await this.#services
       .apply(settings)
       .catch((err: unknown) => this.#agent.log.error({ err }, 'services of the settings'));
-    this.#systemd.reloaded();
   }
 
   /** Called when the agent begins to leave the cluster. */
@@ -98,6 +102,8 @@ export class Operations {
   async #listen(address: string): Promise<void> {
     const routes = [...healthRoutes(this.#agent), ...metricsRoutes(this.#agent, true)];
     const options = {
+      // Load balancers check health with HTTP/1.0, which uWebSockets.js refuses.
+      server: 'node' as const,
       addresses: addressesOf(address, this.#agent.cluster.self.host),
       routes: routes.map((route) => ({ ...route, access: 'open' as const })),
       onFault: (err: unknown, request: string) => this.#agent.log.error({ err, request }, 'a request failed'),
