@@ -5,7 +5,9 @@
 #
 # All members need the same key in HEARSAY_KEYS: openssl rand -base64 32
 # The agent serves HTTP with node:http. docs/api.md says how to add uWebSockets.js.
-FROM node:24-slim
+FROM node:24-trixie-slim
+# Node as process 1 would not reap the children that a script leaves behind.
+RUN apt-get update && apt-get install -y --no-install-recommends tini && rm -rf /var/lib/apt/lists/*
 COPY hearsay-*.tgz /tmp/hearsay.tgz
 RUN npm install --global /tmp/hearsay.tgz && npm cache clean --force
 # The agent writes only to this folder, and to /tmp: there is the socket through which commands reach it.
@@ -16,4 +18,5 @@ USER node
 EXPOSE 7946/tcp 7946/udp
 STOPSIGNAL SIGTERM
 HEALTHCHECK --start-period=10s CMD ["hearsay", "health"]
+ENTRYPOINT ["tini", "--"]
 CMD ["hearsay", "agent"]

@@ -316,6 +316,7 @@ function prepareContainers() {
   if (process.getuid?.() !== 0) throw new Unavailable('it needs root', false);
   if (!['unshare', 'setpriv', 'systemd-analyze'].every(which))
     throw new Unavailable('unshare, setpriv or systemd-analyze is missing', false);
+  findProgram('tini');
   const folder = join(OUT, 'kubernetes');
   const program = join(folder, 'bin', 'kubernetes-validate');
   if (existsSync(program)) return program;

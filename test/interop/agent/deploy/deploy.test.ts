@@ -1,8 +1,9 @@
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { expect, test } from 'vitest';
+import { testFolder } from '../../../helpers/folders.ts';
 import { freePort, runChild, startChild } from '../../helpers/children.ts';
 import { EventLog } from '../../helpers/event-log.ts';
 import { bench, until } from '../../helpers/harness.ts';
@@ -54,6 +55,20 @@ test('an agent works as process 1 of a strict container, and leaves the cluster 
   process.kill(Number(stdout), 'SIGTERM');
   expect(await ended).toBe(0);
   await observer.log.wait('leave of the contained agent', (line) => /member left.*contained/.test(line), 5000);
+});
+
+test("under the image's entry point, a process that a script leaves behind does not stay a zombie", async () => {
+  const image = readFileSync(file('../../../../examples/deploy/Dockerfile'), 'utf8');
+  const entryPoint = JSON.parse(/^ENTRYPOINT (.*)/m.exec(image)?.[1] ?? '[]');
+  const folder = testFolder();
+  const settings = ['HEARSAY_KEYS=none', `XDG_RUNTIME_DIR=${folder}`, `XDG_STATE_HOME=${folder}`];
+  const script = `exec=orphan=$(sleep 0.1 & echo $!); while [ -e /proc/$orphan ]; do sleep 0.05; done; echo reaped >&2; false`;
+  const agent = [process.execPath, MAIN, 'agent', '--bind', '127.0.0.1:0', '--http', 'off', '--join', script];
+  const container = ['--pid', '--fork', '--kill-child', '--mount-proc', 'env', ...settings, ...entryPoint];
+  const log = new EventLog<string>('contained agent');
+  const child = startChild('unshare', [...container, ...agent], (line) => log.push(line));
+  cleanup.add(() => child.kill('SIGKILL'));
+  expect(await log.wait('end of the script', (line) => line.includes('looked up'), 20_000)).toContain('1: reaped');
 });
 
 test('systemd accepts the unit file', async () => {
