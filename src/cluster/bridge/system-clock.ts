@@ -17,6 +17,14 @@ export function outsideRequests<T>(step: () => T): T {
 }
 
 /**
+ * The wall time in microseconds. Date.now() gives only whole milliseconds. The fraction of a millisecond comes from the
+ * monotonic clock and need not be exact.
+ */
+export function wallUs(): number {
+  return Date.now() * 1000 + ((performance.now() * 1000) % 1000);
+}
+
+/**
  * The real clock. Its callbacks run outside the caller's async context (see outsideRequests()). A thread without
  * application code can skip that switch with `hasRequests: false`. With `unref`, timers do not keep the process alive.
  */

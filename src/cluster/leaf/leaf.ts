@@ -27,7 +27,7 @@ import {
 } from '../api/topics/topics.ts';
 import { aborted, stopped } from '../bridge/abort.ts';
 import { checkLeafMessage, type Delivery } from '../bridge/delivery.ts';
-import { systemClock } from '../bridge/system-clock.ts';
+import { systemClock, wallUs } from '../bridge/system-clock.ts';
 import type { Message } from '../events/events.ts';
 import { type LogLevel, type PartialLogger, warn } from '../events/logger.ts';
 import {
@@ -552,7 +552,7 @@ function envelopeOf({ keys, label }: LeafSettings): PacketEnvelope {
     verifyOutgoing: true,
     compression: true,
     skipInboundLabelCheck: false,
-    nonces: systemNonces(() => Date.now() * 1000),
+    nonces: systemNonces(wallUs),
   });
 }
 

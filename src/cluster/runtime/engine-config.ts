@@ -5,17 +5,10 @@ import type { Address } from '../../core/util/address.ts';
 import { systemNonces } from '../../core/wire/crypto.ts';
 import type { Keyring } from '../../core/wire/keyring.ts';
 import { layersOf } from '../../features/layers/index.ts';
+import { wallUs } from '../bridge/system-clock.ts';
 import { engineOptions } from '../input/engine-options.ts';
 import type { RuntimeHooks, RuntimeSettings } from '../options.ts';
 import { threadCpuUs } from './thread-time.ts';
-
-/**
- * The wall time in microseconds. Date.now() gives only whole milliseconds. The fraction of a millisecond comes from the
- * monotonic clock and need not be exact.
- */
-function wallUs(): number {
-  return Date.now() * 1000 + ((performance.now() * 1000) % 1000);
-}
 
 const STOPWATCH: Stopwatch = {
   nowUs: () => Math.round(performance.now() * 1000),

@@ -5,7 +5,7 @@ import type { Cipher } from '../../core/util/cipher.ts';
 import { nodeCipher, systemNonces } from '../../core/wire/crypto.ts';
 import { Keyring } from '../../core/wire/keyring.ts';
 import type { LinkKeys } from '../../core/wire/link.ts';
-import { systemClock } from '../bridge/system-clock.ts';
+import { systemClock, wallUs } from '../bridge/system-clock.ts';
 
 /** The links that an engine's worker thread hands to the program's thread. */
 export function programLinks(
@@ -24,6 +24,6 @@ function threadKeys(): LinkKeys {
     keyring: new Keyring().useCiphers(AesGcm ? (key) => new AesGcm(key) : nodeCipher),
     verifyIncoming: true,
     verifyOutgoing: true,
-    nonces: systemNonces(() => 1000 * Date.now()),
+    nonces: systemNonces(wallUs),
   };
 }

@@ -25,6 +25,8 @@ const HEAD_BYTES = 1 + NONCE_BYTES;
 const BLOCK_BYTES = 16;
 /** Byte offset of the 64-bit counter in a nonce. The 32 bits before it are random and do not change. */
 const COUNTER_AT = 4;
+/** A nonce source draws a new start when its clock has moved by more than this since its last nonce, µs. */
+const PAUSE_US = 10_000_000;
 
 export type EncryptionVersion = 0 | 1;
 
@@ -66,16 +68,27 @@ export function encryptedBytes(version: EncryptionVersion, plainBytes: number): 
  * `clock` returns the wall time in microseconds, and the counter is never behind it. This matters when a
  * virtual machine is restored from a snapshot: a plain counter would then repeat old values. A clock that
  * goes back does no harm, because the counter goes on.
+ *
+ * Clones of one snapshot share the start and the time, so the start is drawn anew after a pause or a jump of the clock.
  */
 export function systemNonces(clock: () => number = () => 0): NonceSource {
   const state = new Uint8Array(NONCE_STATE.bytes);
   const view = new DataView(state.buffer);
-  const start = randomFillSync(state.subarray(0, NONCE_BYTES));
-  const counterStart = view.getBigUint64(COUNTER_AT);
-  const nonce = new Uint8Array(start);
+  const nonce = new Uint8Array(NONCE_BYTES);
   const nonceView = new DataView(nonce.buffer);
+  const drawStart = (): bigint => {
+    // Clones may also share the state of the random generator. The nanosecond of the draw tells them apart.
+    nonce.set(hmac(randomFillSync(new Uint8Array(32)), `${process.hrtime.bigint()}`).subarray(0, NONCE_BYTES));
+    state.set(nonce);
+    return view.getBigUint64(COUNTER_AT);
+  };
+  let counterStart = drawStart();
+  let lastUs = clock();
   const source: NonceSource = (out) => {
-    const count = Math.max(view.getFloat64(NONCE_STATE.count, true) + 1, Math.floor(clock()));
+    const nowUs = Math.floor(clock());
+    if (Math.abs(nowUs - lastUs) > PAUSE_US) counterStart = drawStart();
+    lastUs = nowUs;
+    const count = Math.max(view.getFloat64(NONCE_STATE.count, true) + 1, nowUs);
     view.setFloat64(NONCE_STATE.count, count, true);
     // If the sum exceeds 64 bits, setBigUint64() wraps it around.
     nonceView.setBigUint64(COUNTER_AT, counterStart + BigInt(count));

@@ -1,5 +1,7 @@
+import crypto from 'node:crypto';
+import { syncBuiltinESMExports } from 'node:module';
 import fc from 'fast-check';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { bytesEqual, bytesOf, fromHex, toHex } from '../../../src/core/util/bytes.ts';
 import { COMPOUND_COUNT_MAX, encodeCompound } from '../../../src/core/wire/compound.ts';
 import { REJECT } from '../../../src/core/wire/constants.ts';
@@ -234,6 +236,22 @@ describe('encryption', () => {
       expect(step(first, next(source))).toBe(5000n);
       nowUs -= 3000;
       expect(step(first, next(source))).toBe(5001n);
+    });
+
+    it.each([60e6, -60e6])('clones with equal random numbers part when their clock moves by %d µs', (jumpUs) => {
+      const random = vi.spyOn(crypto, 'randomFillSync').mockImplementation((bytes) => bytes);
+      const time = vi.spyOn(process.hrtime, 'bigint').mockReturnValue(1n);
+      syncBuiltinESMExports();
+      onTestFinished(() => {
+        random.mockRestore();
+        syncBuiltinESMExports();
+      });
+      let nowUs = 1e15;
+      const [a, b] = [systemNonces(() => nowUs), systemNonces(() => nowUs)];
+      expect(next(a)).toBe(next(b));
+      nowUs += jumpUs;
+      time.mockReturnValueOnce(2n).mockReturnValueOnce(3n);
+      expect(next(a) >> 64n).not.toBe(next(b) >> 64n);
     });
   });
 
