@@ -1,13 +1,13 @@
 // @module-tag long
 import { networkInterfaces } from 'node:os';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { bindCandidates, hasLocalSeeds, isSelf } from '../../src/cluster/input/advertise.ts';
 import { findSeeds } from '../../src/cluster/input/find-seeds.ts';
 import { resolveOptions } from '../../src/cluster/input/resolve-options.ts';
 import { knowsOtherMachines } from '../../src/cluster/runtime/local-seeds.ts';
 import { formatAddress, isLoopback } from '../../src/core/util/address.ts';
 import { parseAddress } from '../../src/core/util/parse-address.ts';
-import { FaultyNetwork, FaultyTransport, NetTransport, partition } from '../../src/index.ts';
+import { Cluster, FaultyNetwork, FaultyTransport, NetTransport, partition } from '../../src/index.ts';
 import { startNode, untilMembers } from '../helpers/clusters.ts';
 import { AWAITS_PORTS, freeAddress, holdDefaultPorts, occupy } from '../helpers/servers.ts';
 
@@ -35,6 +35,15 @@ describe('a node without `bind`', () => {
     const seed = await startNode('seed');
     const { self } = await startNode('17th', { bind: undefined, seeds: [seed.self.address] });
     expect(self.address).toBe('127.0.0.1:7962');
+  });
+
+  it('on Windows, where a bind could succeed beside it, a node passes over a port in use', AWAITS_PORTS, async () => {
+    await holdDefaultPorts();
+    await occupy(7946, '127.0.0.1');
+    const binds = vi.spyOn(NetTransport.prototype, 'start');
+    vi.spyOn(process, 'platform', 'get').mockReturnValue('win32');
+    const { self } = await startNode('second', { bind: undefined, thread: 'inline', backend: 'js' }, Cluster);
+    expect([self.port, binds.mock.calls.length]).toEqual([7947, 1]);
   });
 
   it('a node without `bind` asks its neighbour whether the cluster has other machines, and stays unknown to it', async () => {

@@ -1,3 +1,4 @@
+import { connect } from 'node:net';
 import { nativeUdp } from '../../core/transport/native.ts';
 import { NetTransport } from '../../core/transport/net-transport.ts';
 import type { Transport, TransportHandlers } from '../../core/transport/transport.ts';
@@ -63,6 +64,8 @@ async function openFirstFree(
   handlers: TransportHandlers,
 ): Promise<OpenTransport> {
   for (const [i, bind] of candidates.entries()) {
+    // Windows lets a wildcard and a specific address share a port, so there a bind does not show that it is taken.
+    if (process.platform === 'win32' && i < candidates.length - 1 && (await isServed(bind))) continue;
     const sockets = await netTransport(settings, bind);
     const transport = confined(settings, sockets);
     try {
@@ -72,6 +75,18 @@ async function openFirstFree(
     }
   }
   throw new Error('unreachable: the last candidate returns or throws');
+}
+
+/** True when a server accepts connections at this address, or for a wildcard on loopback. */
+function isServed({ host, port }: HostPort): Promise<boolean> {
+  return new Promise((resolve) => {
+    const socket = connect(port, host === '0.0.0.0' || host === '::' ? '127.0.0.1' : host);
+    socket.on('error', () => resolve(false));
+    socket.on('connect', () => {
+      socket.destroy();
+      resolve(true);
+    });
+  });
 }
 
 function confined({ isLoopbackOnly }: RuntimeSettings, transport: Transport): Transport {

@@ -30,7 +30,7 @@ export class DgramSocket implements PacketSocket {
   readonly #bind: Address;
   readonly #handlers: PacketHandlers;
   readonly #hosts: HostCache;
-  readonly #socket: Socket;
+  #socket: Socket;
   /** Received datagrams that are not delivered yet. */
   readonly #waiting: Waiting[] = [];
   #waitingBytes = 0;
@@ -42,13 +42,18 @@ export class DgramSocket implements PacketSocket {
   #address: Address | undefined;
   #closing: Promise<void> | undefined;
   #closed = false;
+  #isUnrefed = false;
 
   constructor(bind: Address, handlers: PacketHandlers) {
-    const isV6 = bind.ip.length === 16;
     this.#bind = bind;
     this.#handlers = handlers;
-    this.#hosts = isV6 ? peerHosts.v6 : peerHosts.v4;
-    this.#socket = createSocket({
+    this.#hosts = bind.ip.length === 16 ? peerHosts.v6 : peerHosts.v4;
+    this.#socket = this.#create();
+  }
+
+  #create(): Socket {
+    const isV6 = this.#bind.ip.length === 16;
+    return createSocket({
       type: isV6 ? 'udp6' : 'udp4',
       // Hosts are always IP addresses, so skip the lookup. The default one would queue a resolver call for each
       // datagram.
@@ -57,7 +62,8 @@ export class DgramSocket implements PacketSocket {
   }
 
   open(): Promise<Address> {
-    const { ip, port } = this.#bind;
+    // After a failed receive call, this runs again for the port that it had.
+    const { ip, port } = this.#address ?? this.#bind;
     return new Promise((resolve, reject) => {
       const fail = (error: Error): void => {
         this.#closing = Promise.resolve();
@@ -111,10 +117,12 @@ export class DgramSocket implements PacketSocket {
   }
 
   ref(): void {
+    this.#isUnrefed = false;
     if (!this.#closed) this.#socket.ref();
   }
 
   unref(): void {
+    this.#isUnrefed = true;
     if (!this.#closed) this.#socket.unref();
   }
 
@@ -175,8 +183,16 @@ export class DgramSocket implements PacketSocket {
   #handleError(error: NodeJS.ErrnoException): void {
     // Windows reports an ICMP "port unreachable" as a failed receive call. The socket still works.
     if (this.#closing !== undefined || UNREACHABLE_CODES.has(error.code ?? '')) return;
-    if (BROKEN_CODES.has(error.code ?? '')) this.#handlers.error(error);
-    else this.#handlers.fault?.(error);
+    if (BROKEN_CODES.has(error.code ?? '')) {
+      this.#handlers.error(error);
+      return;
+    }
+    // On Windows, libuv stops reading from the socket after any other error.
+    this.#socket.close();
+    this.#socket = this.#create();
+    if (this.#isUnrefed) this.#socket.unref();
+    this.open().catch((failure: Error) => this.#handlers.error(failure));
+    this.#handlers.fault?.(error);
   }
 }
 

@@ -1,4 +1,5 @@
-import { describe, expect, it, onTestFinished } from 'vitest';
+import { Socket } from 'node:dgram';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { freePort } from '../../../scripts/helpers/programs.mjs';
 import { nativeUdp } from '../../../src/core/transport/native.ts';
 import { PASS_MS, TURN_BYTES } from '../../../src/core/transport/packet-socket.ts';
@@ -7,6 +8,17 @@ import { DgramSocket } from '../../../src/core/transport/udp-dgram.ts';
 import { Ear, hasIpv6, ip, listenerOf, packetSocketContract } from './packet-socket.contract.ts';
 
 packetSocketContract('dgram', (bind, handlers) => new DgramSocket(bind, handlers));
+
+it('a dgram socket receives again after an error at which libuv stops reading, as on Windows', async () => {
+  const listen = listenerOf((bind, handlers) => new DgramSocket(bind, handlers));
+  const binds = vi.spyOn(Socket.prototype, 'bind');
+  const [a, b] = [await listen(), await listen()];
+  binds.mock.contexts[0].removeAllListeners('message').emit('error', Object.assign(new Error(), { code: 'ENOBUFS' }));
+  b.socket.send(a.address, Uint8Array.of(1));
+  a.socket.send(b.address, Uint8Array.of(2));
+  for (const { ear } of [a, b]) await ear.until(() => ear.received.length === 1);
+  expect([a.ear.received[0].from, b.ear.received[0].from]).toEqual([b.address, a.address]);
+});
 
 const native = nativeUdp();
 // Without the addon (another system, or HEARSAY_BACKEND=js) there is no batched socket.
