@@ -12,13 +12,10 @@ export function cpuModel(): string {
   return cpus()[0]?.model.trim() ?? 'unknown CPU';
 }
 
-/** Such as "AMD EPYC 7763, 64 cores, container of 2 cores and 512 MiB". */
-export function hardware({ cores, memoryBytes } = containerLimits()): string {
-  const limits = [
-    cores !== undefined && `${Number(cores.toFixed(2))} ${cores === 1 ? 'core' : 'cores'}`,
-    memoryBytes !== undefined && `${Math.round(memoryBytes / 2 ** 20)} MiB`,
-  ].filter(Boolean);
-  return `${cpuModel()}, ${availableParallelism()} cores${limits.length > 0 ? `, container of ${limits.join(' and ')}` : ''}`;
+/** Such as "AMD EPYC 7763, 64 cores, container of 512 MiB". */
+export function hardware({ memoryBytes } = containerLimits()): string {
+  const container = memoryBytes === undefined ? '' : `, container of ${Math.round(memoryBytes / 2 ** 20)} MiB`;
+  return `${cpuModel()}, ${availableParallelism()} cores${container}`;
 }
 
 /** What one types before the name of the command. */

@@ -116,17 +116,11 @@ test.each([
 
 test.runIf(hasNative)('the load tests of both commands are refused in a container that is too small', async () => {
   const preload = join(testFolder(), 'container.cjs');
-  const files = { '/proc/self/cgroup': '0::/\n', '/sys/fs/cgroup/memory.max': `${128 * 2 ** 20}\n` };
-  writeFileSync(
-    preload,
-    `const fs = require('node:fs'), { readFileSync } = fs;
-    fs.readFileSync = (path, ...rest) => (${JSON.stringify(files)})[path] ?? readFileSync(path, ...rest);
-    require('node:module').syncBuiltinESMExports();`,
-  );
+  writeFileSync(preload, 'process.constrainedMemory = () => 256 * 2 ** 20;');
   const env = { NODE_OPTIONS: `--require ${preload}`, HEARSAY_BACKEND: 'auto' };
   const stderr = expect.stringContaining('are free in this container');
   expect(await shell('hearsay loadtest --nodes 2000', env)).toMatchObject({ code: 2, stderr });
   expect(await shell('hearsay bench loadtest --nodes 2000', env)).toMatchObject({ code: 0, stderr });
-  const stdout = expect.stringContaining('container of 128 MiB');
+  const stdout = expect.stringContaining('container of 256 MiB');
   expect(await shell(`${LOAD_TEST} --json -`, env)).toMatchObject({ code: 0, stdout });
 });
