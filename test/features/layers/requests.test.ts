@@ -107,6 +107,21 @@ describe('ask()', () => {
     expect(errors.get('n1')).toBe(`${REQUESTS_UNANSWERED_MAX} questions wait for this member's program`);
   });
 
+  it('slow members delay no request to others, and a request that was never sent says so', async () => {
+    const sim = together(5);
+    const asker = sim.cluster('n0');
+    for (const name of ['n1', 'n2']) sim.cluster(name).answer(() => new Promise(() => {}));
+    for (let i = 0; i < 2 * ASKS_MAX; i++) void asker.ask(['n1', 'n2'], 'x', { timeoutMs: 2000 });
+    const startMs = sim.nowMs;
+    const healthy = await Promise.all(Array.from({ length: 3 * ASKS_MAX }, () => asker.ask(['n3', 'n4'], 'x')));
+    expect(healthy.filter(({ answers }) => answers.size === 2)).toHaveLength(3 * ASKS_MAX);
+    expect(sim.nowMs - startMs).toBeLessThan(200);
+    const { answers, errors, silent } = await asker.ask(['n1', 'n3', 'unknown'], 'x', { timeoutMs: 100 });
+    expect([[...answers.keys()], [...errors.keys()], silent]).toEqual([['n3'], ['n1', 'unknown'], []]);
+    expect(errors.get('n1')).toContain('was not sent');
+    await sim.runAsync(2000);
+  });
+
   it('keys can be rotated while the requests of programs are at their limits', LONG, async () => {
     const sim = new Simulation({ seed: 3 });
     for (let i = 0; i < 18; i++) sim.addNode(`n${i}`, { tuning: { keyring: Keyring.create([], new Uint8Array(16)) } });

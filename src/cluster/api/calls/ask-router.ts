@@ -1,49 +1,71 @@
 import { SERVICE } from '../../../core/calls/request.ts';
+import { bytesOf } from '../../../core/util/bytes.ts';
 import type { Clock } from '../../../core/util/clock.ts';
-import { Fifo } from '../../../core/util/fifo.ts';
+import { Places } from '../../../core/util/places.ts';
 import { ASKS_MAX, type AskRequest, type AskResult, OUTCOME } from '../../../features/layers/messages/requests.ts';
 import { stopped } from '../../bridge/abort.ts';
 import { type MemberCalls, prefixed } from './member-calls.ts';
 
-interface Waiter {
-  /** Undefined once the wait has ended. */
-  enter: (() => void) | undefined;
-}
+/** A request to more members than this never takes links, because it would open too many. */
+export const ASKED_ON_LINKS_MAX = 64;
+const UNSENT = bytesOf('the request was not sent: too many others were open until its timeout');
 
 /**
  * Routes the program's ask() calls to named members. A request to a single member travels on the link to that member,
  * which is a persistent connection (see MemberCalls). The request is `requestKind u8 | data`, and the reply is
- * `outcome u8 | data`.
+ * `outcome u8 | data`. If it cannot be sent there, it queues for the layer `messages`, and returns to the link if that
+ * is ready when its turn comes.
  *
- * A request to several members is queued for the layer `messages` instead. So is a request that could not be sent on
- * the link. That one returns to the link if the link is ready when its turn comes.
+ * A request to several members takes the layer. While that is full, it takes the link to each member, and waits only
+ * for the requests to the same member.
  */
 export class AskRouter {
   readonly #links: MemberCalls;
   readonly #clock: Clock;
   readonly #askLayer: (request: AskRequest) => Promise<AskResult>;
-  /** The requests that wait until fewer than ASKS_MAX are open, the oldest first. */
-  readonly #waiting = new Fifo<Waiter>();
-  #open = 0;
+  readonly #inLayer: Places;
+  /** By member: the places of requests to several members on its link. */
+  readonly #onLink = new Map<string, Places>();
 
   constructor(links: MemberCalls, clock: Clock, askLayer: (request: AskRequest) => Promise<AskResult>) {
     this.#links = links;
     this.#clock = clock;
     this.#askLayer = askLayer;
+    this.#inLayer = new Places(clock, ASKS_MAX);
   }
 
-  async ask(request: AskRequest): Promise<AskResult> {
-    const { to, requestKind, timeoutMs } = request;
-    const name = to[0] as string;
-    const endMs = this.#clock.now() + timeoutMs;
-    const body = prefixed(requestKind, request.data);
-    const data = body.subarray(1);
-    const silent = (): AskResult => ({ answers: [], silent: [...new Set(to)] });
-    if (to.length !== 1 || !this.#links.mayReach(name)) {
-      if (this.#open < ASKS_MAX) this.#open++;
-      else if (!(await this.#enter(timeoutMs))) return silent();
-      return this.#askInPlace({ to, requestKind, data, timeoutMs });
+  async ask({ to, requestKind, timeoutMs, data: given }: AskRequest): Promise<AskResult> {
+    const body = prefixed(requestKind, given);
+    if (to.length === 1 && this.#links.mayReach(to[0] as string))
+      return this.#askLink(to[0] as string, body, timeoutMs);
+    if (this.#inLayer.take()) return this.#askInPlace(to, body, timeoutMs);
+    const names = [...new Set(to)];
+    const linked = names.length <= ASKED_ON_LINKS_MAX ? names.filter((name) => this.#links.mayReach(name)) : [];
+    const others = names.filter((name) => !linked.includes(name));
+    const parts = linked.map((name) => this.#queueForLink(name, body, timeoutMs));
+    if (others.length > 0) parts.push(this.#queueForLayer(others, body, timeoutMs));
+    const results = await Promise.all(parts);
+    return { answers: results.flatMap(({ answers }) => answers), silent: results.flatMap(({ silent }) => silent) };
+  }
+
+  async #queueForLayer(to: readonly string[], body: Uint8Array, timeoutMs: number): Promise<AskResult> {
+    return (await this.#inLayer.wait(timeoutMs)) ? this.#askInPlace(to, body, timeoutMs) : unsent(to);
+  }
+
+  async #queueForLink(name: string, body: Uint8Array, timeoutMs: number): Promise<AskResult> {
+    const places = this.#onLink.get(name) ?? new Places(this.#clock, ASKS_MAX);
+    this.#onLink.set(name, places);
+    if (!places.take() && !(await places.wait(timeoutMs))) return unsent([name]);
+    try {
+      return await this.#askLink(name, body, timeoutMs);
+    } finally {
+      places.leave();
+      if (places.isUnused) this.#onLink.delete(name);
     }
+  }
+
+  async #askLink(name: string, body: Uint8Array, timeoutMs: number): Promise<AskResult> {
+    const endMs = this.#clock.now() + timeoutMs;
     const leftMs = (): number => Math.round(endMs - this.#clock.now());
     let hasReturned = false;
     for (let waitMs = timeoutMs; ; waitMs = Math.max(1, leftMs())) {
@@ -51,50 +73,25 @@ export class AskRouter {
       if (reply instanceof Uint8Array)
         return { answers: [{ name, outcome: reply[0] ?? OUTCOME.error, data: reply.slice(1) }], silent: [] };
       if (this.#links.isStopped) throw stopped();
-      if (reply.isSent || !this.#links.mayReach(name) || leftMs() < 1) return silent();
-      const mustWait = this.#open >= ASKS_MAX;
-      if (!mustWait) this.#open++;
-      else if (!(await this.#enter(leftMs()))) return silent();
+      if (reply.isSent || !this.#links.mayReach(name) || leftMs() < 1) break;
+      const mustWait = !this.#inLayer.take();
+      if (mustWait && !(await this.#inLayer.wait(leftMs()))) break;
       // A link that has refused a request is ready too, so each request returns only once.
       if (!mustWait || hasReturned || !this.#links.isReady(name, SERVICE.requests))
-        return this.#askInPlace({ to, requestKind, data, timeoutMs: Math.max(1, leftMs()) });
+        return this.#askInPlace([name], body, Math.max(1, leftMs()));
       hasReturned = true;
-      this.#leave();
+      this.#inLayer.leave();
     }
+    return { answers: [], silent: [name] };
   }
 
-  /** Sends a request through the layer `messages`, and then gives up its place among the ASKS_MAX open ones. */
-  async #askInPlace(request: AskRequest): Promise<AskResult> {
-    try {
-      return await this.#askLayer(request);
-    } finally {
-      this.#leave();
-    }
+  /** Sends a request through the layer `messages`, and then gives up its place there. */
+  #askInPlace(to: readonly string[], body: Uint8Array, timeoutMs: number): Promise<AskResult> {
+    const request = { to, requestKind: body[0] as number, data: body.subarray(1), timeoutMs };
+    return this.#askLayer(request).finally(this.#inLayer.leave);
   }
+}
 
-  /** Passes a place on to the oldest request that still waits. */
-  #leave(): void {
-    let next = this.#waiting.shift();
-    while (next && !next.enter) next = this.#waiting.shift();
-    if (next?.enter) next.enter();
-    else this.#open--;
-  }
-
-  /**
-   * Waits until fewer than ASKS_MAX requests are open in the layer. Resolves with true when a finished request passes
-   * its place on to this one, and with false after `waitMs`.
-   */
-  #enter(waitMs: number): Promise<boolean> {
-    return new Promise((resolve) => {
-      const end = (hasPlace: boolean): void => {
-        waiter.enter = undefined;
-        while (this.#waiting.first && !this.#waiting.first.enter) this.#waiting.shift();
-        cancel();
-        resolve(hasPlace);
-      };
-      const waiter: Waiter = { enter: () => end(true) };
-      const cancel = this.#clock.after(waitMs, () => end(false));
-      this.#waiting.push(waiter);
-    });
-  }
+function unsent(to: readonly string[]): AskResult {
+  return { answers: to.map((name) => ({ name, outcome: OUTCOME.error, data: UNSENT })), silent: [] };
 }

@@ -58,7 +58,7 @@ interface Reply {
 export interface Answers {
   /** Answers by the members' names. */
   readonly answers: ReadonlyMap<string, Uint8Array>;
-  /** Errors that the programs of these members threw, by name. */
+  /** Errors by name: what a member's program threw, or that the request timed out before it was sent. */
   readonly errors: ReadonlyMap<string, string>;
   /** Members that did not answer in time, are dead or have left. */
   readonly silent: readonly string[];
