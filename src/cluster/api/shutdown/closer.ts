@@ -4,7 +4,6 @@ import { within } from '../../../core/util/deadline.ts';
 import { HearsayError } from '../../../core/util/errors.ts';
 import { type Budget, PARTING_MS } from './budget.ts';
 import type { DrainPort, Entry } from './entry.ts';
-import { SWEEP_MS } from './streams.ts';
 
 export interface CloserPort extends Pick<DrainPort, 'finishWork' | 'hasShards'> {
   readonly clock: Timers;
@@ -47,7 +46,7 @@ export class Closer {
       ...this.#port,
       isLastServer,
       warn: (what: string) => warn(entry, what),
-      onOnlyStreams: () => (free.ms += SWEEP_MS),
+      onOnlyStreams: (pauseMs: number) => (free.ms += pauseMs),
     };
     const drained = entry.drain(budget.drainLimits, port);
     if (!(await this.#wait(entry, drained, free)) && budget.sharedMs !== 0) await within(clock, PARTING_MS, drained);

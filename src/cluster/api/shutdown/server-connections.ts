@@ -5,7 +5,15 @@ import { type DrainLimits, SILENCE_MS } from './budget.ts';
 import { HeldClose } from './held-close.ts';
 import { protocolOf, responseOf, socketsOf } from './internals.ts';
 import { endKeepAlive } from './keep-alive.ts';
-import { endStreams, http2Stream, nameOf, responseStream, type Stream, SWEEP_MS, webSocketStream } from './streams.ts';
+import {
+  endStreams,
+  http2Stream,
+  keepSweeping,
+  nameOf,
+  responseStream,
+  type Stream,
+  webSocketStream,
+} from './streams.ts';
 import { Traffic, watchUpgrade } from './traffic.ts';
 
 /**
@@ -24,8 +32,8 @@ export interface DrainOptions {
   onCut(names: readonly string[]): void;
   /** `isCalm`: no connection is about to send a request or awaits a WebSocket's answer, or SILENCE_MS have passed. */
   onSweep(elapsedMs: number, isCalm: boolean): void;
-  /** Called in each sweep in which only streams remain. */
-  onOnlyStreams(): void;
+  /** Called in each sweep in which only streams remain, with the time since the last one. */
+  onOnlyStreams(pauseMs: number): void;
 }
 
 /** The connections of a server, by what they do now. */
@@ -55,7 +63,7 @@ export class ServerConnections {
   #held: HeldClose | undefined;
   #drained: Promise<void> | undefined;
   #onClosed: (() => void) | undefined;
-  #sweeper: NodeJS.Timeout | undefined;
+  #endSweeps: (() => void) | undefined;
 
   static of(server: Server): ServerConnections {
     return watched.get(server) ?? new ServerConnections(server);
@@ -91,7 +99,7 @@ export class ServerConnections {
       for (const socket of sockets) socket.destroy();
       this.server.closeAllConnections?.();
     });
-    clearInterval(this.#sweeper);
+    this.#endSweeps?.();
     const names = [...streams.map(({ name }) => name), ...responses.map(({ req }) => nameOf(req))];
     return { count: sockets.filter((socket) => !('encrypted' in socket)).length, names };
   }
@@ -110,9 +118,8 @@ export class ServerConnections {
       }
       this.hasRequests = true;
       this.hasResponses = true;
-      const beganMs = performance.now();
-      const sweep = (): void => this.#sweep(options, performance.now() - beganMs, closeIdle);
-      this.#sweeper = setInterval(sweep, SWEEP_MS).unref();
+      const count = (): number => this.#sockets.size + this.#http2Streams.size;
+      this.#endSweeps = keepSweeping(count, (...times) => this.#sweep(options, ...times, closeIdle));
     }
     await new Promise<void>((resolve) => {
       this.#onClosed = () => isDrained && !this.#hasSockets && resolve();
@@ -122,7 +129,7 @@ export class ServerConnections {
         this.#onClosed?.();
       });
     });
-    clearInterval(this.#sweeper);
+    this.#endSweeps?.();
     this.hasRequests = false;
     this.hasResponses = false;
     server.off('request', this.#onRequest);
@@ -136,10 +143,10 @@ export class ServerConnections {
     return false;
   }
 
-  #sweep(options: DrainOptions, elapsedMs: number, closeIdle: (() => void) | undefined): void {
+  #sweep(options: DrainOptions, elapsedMs: number, pauseMs: number, closeIdle: (() => void) | undefined): void {
     for (const session of this.#sessions) session.close();
     const { traffic, idle, opaque, responses, streams, http2Requests } = this.#census();
-    for (const one of traffic) one.sweep(SWEEP_MS);
+    for (const one of traffic) one.sweep(pauseMs);
     const isSilent = (socket: Socket): boolean => this.#trafficOf(socket).silentMs >= IDLE_MS;
     for (const socket of idle.filter(isSilent)) if (socket.bytesRead === 0 || !closeIdle) socket.destroySoon();
     // Only Node knows on which connections a request has begun. But it takes a response for done before it is sent.
@@ -153,7 +160,7 @@ export class ServerConnections {
     options.onSweep(elapsedMs, elapsedMs >= SILENCE_MS || (idle.length === 0 && !streams.some(isAwaited)));
     // Running requests may still write to the streams.
     if (this.hasResponses) return;
-    if (streams.length > 0) options.onOnlyStreams();
+    if (streams.length > 0) options.onOnlyStreams(pauseMs);
     const cut = endStreams(streams, options.limits, elapsedMs);
     if (cut.length > 0) options.onCut(cut);
   }

@@ -6,8 +6,9 @@ import { type DrainLimits, SILENCE_MS } from './budget.ts';
 import { sentHeadOf, type WebSocketLike, webSocketOf } from './internals.ts';
 import type { Traffic } from './traffic.ts';
 
-/** How often a shutdown looks at the connections, ms. */
-export const SWEEP_MS = 25;
+/** How often a shutdown looks at the connections, for each thousand of them, ms. The limit keeps its deadlines. */
+const SWEEP_MS = 25;
+const SWEEP_MAX_MS = 250;
 /** The time for the closing handshake of a WebSocket, ms. */
 const HANDSHAKE_MS = 1000;
 const GOING_AWAY = 1001;
@@ -21,6 +22,27 @@ export interface Stream {
   readonly isAnswer?: boolean;
   deadlines(limits: DrainLimits, elapsedMs: number): readonly [silenceMs: number, openMs: number];
   end(): void;
+}
+
+/**
+ * Calls `sweep` again and again, and returns a function that ends this. After a long pause, `elapsedMs` runs ahead, so
+ * that a deadline is met early rather than late.
+ */
+export function keepSweeping(
+  countConnections: () => number,
+  sweep: (elapsedMs: number, pauseMs: number) => void,
+): () => void {
+  const beganMs = performance.now();
+  let timer: NodeJS.Timeout;
+  const plan = (): void => {
+    const pauseMs = Math.min(SWEEP_MAX_MS, SWEEP_MS * Math.max(1, Math.ceil(countConnections() / 1000)));
+    timer = setTimeout(() => {
+      plan();
+      sweep(performance.now() - beganMs + pauseMs - SWEEP_MS, pauseMs);
+    }, pauseMs).unref();
+  };
+  plan();
+  return () => clearTimeout(timer);
 }
 
 /** Ends the streams that are silent or have reached their limit. Returns the names of the latter. */

@@ -44,6 +44,7 @@ export class Traffic {
   silentMs: number;
   readonly #socket: Socket;
   #bytes: number;
+  readonly #createdMs = performance.now();
 
   constructor(socket: Socket) {
     this.#socket = socket;
@@ -66,7 +67,9 @@ export class Traffic {
   sweep(ms: number): void {
     const { bytesRead, bytesWritten, writableLength } = this.#socket;
     const bytes = bytesRead + bytesWritten;
-    this.silentMs = bytes === this.#bytes && writableLength === 0 ? this.silentMs + ms : 0;
+    // The socket may have opened just before this sweep.
+    const watchedMs = Math.min(ms, performance.now() - this.#createdMs);
+    this.silentMs = bytes === this.#bytes && writableLength === 0 ? this.silentMs + watchedMs : 0;
     this.#bytes = bytes;
   }
 

@@ -1,7 +1,7 @@
 import type { EventEmitter } from 'node:events';
 import { socketBelow, type WebSocketLike } from './internals.ts';
 import type { DrainOptions } from './server-connections.ts';
-import { endStreams, type Stream, SWEEP_MS, webSocketStream } from './streams.ts';
+import { endStreams, keepSweeping, type Stream, webSocketStream } from './streams.ts';
 import { Traffic, watchInput } from './traffic.ts';
 
 /** A server of the package `ws`. It waits for its clients when it closes, and does not tell them. */
@@ -37,14 +37,13 @@ export class WebSocketClients {
 
   /** Resolves when `closed` does, which the last client's end brings about. */
   async drain(options: DrainOptions, closed: Promise<void>): Promise<void> {
-    const beganMs = performance.now();
-    const sweeper = setInterval(() => {
-      for (const traffic of this.#traffic.values()) traffic.sweep(SWEEP_MS);
-      options.onOnlyStreams();
-      const cut = endStreams(this.#streams(), options.limits, performance.now() - beganMs);
+    const sweep = (elapsedMs: number, pauseMs: number): void => {
+      for (const traffic of this.#traffic.values()) traffic.sweep(pauseMs);
+      options.onOnlyStreams(pauseMs);
+      const cut = endStreams(this.#streams(), options.limits, elapsedMs);
       if (cut.length > 0) options.onCut(cut);
-    }, SWEEP_MS).unref();
-    await closed.finally(() => clearInterval(sweeper));
+    };
+    await closed.finally(keepSweeping(() => this.#server.clients.size, sweep));
   }
 
   cut(): { readonly count: number; readonly names: readonly string[] } {
