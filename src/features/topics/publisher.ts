@@ -21,6 +21,8 @@ const BUFFER_BYTES = 128 * 1024;
 const PATIENCE_MS = 250;
 /** A loop that awaits publish() lets the event loop run after this many bytes. */
 const YIELD_BYTES = 1024 * 1024;
+/** A link opens only while the event loop runs. publish() waits for it once the loop has been held up this long, ms. */
+const STARVED_MS = 100;
 const DIALS_AT_ONCE = 64;
 /** A member that joins this soon after a message, ms, may have subscribed before it. A later one reports its own gap. */
 const RECENT_MS = 10_000;
@@ -62,6 +64,8 @@ export class Publisher implements RemoteHost {
   #isCheckPlanned = false;
   #isInTask = false;
   #bytesInTask = 0;
+  /** The time of the first message since the event loop last ran, while a link is opening. */
+  #busySinceMs: number | undefined;
   #wait: { readonly promise: Promise<void>; readonly end: () => void } | undefined;
   #nextPass: Promise<void> | undefined;
   #onProgress: (() => void) | undefined;
@@ -115,8 +119,25 @@ export class Publisher implements RemoteHost {
       if (bytes > BUFFER_BYTES) this.commit();
     }
     this.#bytesInTask += bytes;
+    const starvesLinks = this.#takingEverything.size > 0 && this.#starvesLinks(this.#batch?.atMs);
     if (this.#holdingUp.size > 0) return this.#waitForOutlets();
-    return this.#bytesInTask < YIELD_BYTES ? SENT : this.#yield();
+    return this.#bytesInTask < YIELD_BYTES && !starvesLinks ? SENT : this.#yield();
+  }
+
+  /** Lets the outlets whose links are opening hold up a program that computes between its messages. */
+  #starvesLinks(nowMs = this.port.clock.now()): boolean {
+    if (this.#busySinceMs === undefined) {
+      this.#busySinceMs = nowMs;
+      this.port.clock.soon(() => {
+        this.#busySinceMs = undefined;
+      });
+    }
+    if (nowMs - this.#busySinceMs < STARVED_MS) return false;
+    for (const outlet of this.#takingEverything) {
+      outlet.isAwaited = true;
+      this.onProgress(outlet);
+    }
+    return true;
   }
 
   /** Like publish(), but resolves with the members that may lack the message, once all others have confirmed it. */

@@ -62,6 +62,8 @@ export class RemoteOutlet extends Outlet implements TopicLinkOwner {
   link: TopicLink | undefined;
   /** When the member last granted credit or answered, while we leave. */
   heardMs = Number.NEGATIVE_INFINITY;
+  /** True when publish() is to wait until the messages that wait for a link have left. */
+  isAwaited = false;
   readonly #host: RemoteHost;
   #topics = new Set<string>();
   #prefixes = new Set<string>();
@@ -86,6 +88,10 @@ export class RemoteOutlet extends Outlet implements TopicLinkOwner {
 
   get takesEverything(): boolean {
     return this.mode !== 'routed' && this.mode !== 'none';
+  }
+
+  override get holdsUpPublisher(): boolean {
+    return super.holdsUpPublisher || (this.isAwaited && !this.isSlow && !this.isEmpty);
   }
 
   get wantsLink(): boolean {
@@ -164,6 +170,7 @@ export class RemoteOutlet extends Outlet implements TopicLinkOwner {
   override proceed(): void {
     if (this.#isAway) this.isSlow = true;
     super.proceed();
+    this.isAwaited &&= !this.isEmpty;
     if (this.#host.isLeaving && this.isEmpty && !this.#batches.gap) this.#endLink();
   }
 

@@ -37,3 +37,19 @@ it(
     expect(await subscriber.run((_, state) => state.warnings)).toContain('HEARSAY_SLOW_SUBSCRIBER');
   },
 );
+
+it('the first messages of a program that computes between them leave before it has finished', LONG, async () => {
+  const [subscriber] = await startNodes(['subscriber']);
+  const arrivals = [];
+  subscriber.subscribe('t', () => arrivals.push(Date.now()));
+  const publisher = await Program.start('publisher', subscriber);
+  const endMs = await publisher.run(async (cluster) => {
+    for (let step = 0; step < 5; step++) {
+      await cluster.publish('t', 'progress');
+      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 400);
+    }
+    return Date.now();
+  });
+  await expect.poll(() => arrivals.length, { timeout: 30_000 }).toBe(5);
+  expect(arrivals[1]).toBeLessThan(endMs);
+});
