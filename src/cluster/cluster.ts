@@ -5,6 +5,7 @@ import { whenAborted } from '../core/util/deadline.ts';
 import type { EventBuffer } from '../core/util/event-buffer.ts';
 import { jsonText } from '../core/util/json-text.ts';
 import { AS_IS, BOOLEAN, NUMBER, readOptions } from '../core/util/options.ts';
+import { Places } from '../core/util/places.ts';
 import { STATUS } from '../core/wire/constants.ts';
 import type { Tags } from '../core/wire/tags.ts';
 import { callLayer } from '../features/layers/call.ts';
@@ -84,6 +85,9 @@ import { beforeExit } from './start/exit-guard.ts';
 import { noteStart } from './start/repeated-start.ts';
 import { startRuntime, withFreeName } from './start/start-runtime.ts';
 
+/** More pings at once would crowd the failure detector's packets out of the sockets. */
+const PING_CALLS_MAX = 128;
+
 /** How long leave() and setMeta() wait until their update is sent, ms. */
 const BROADCAST_TIMEOUT_MS = 5000;
 
@@ -106,6 +110,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
   #snapshot: MemberSnapshot;
   readonly #ownMeta = new OwnMeta();
   readonly #beforeLeave = new Set<() => void>();
+  #pings: Places | undefined;
   #leaving: Promise<void> | undefined;
   #shutdown: Promise<void> | undefined;
 
@@ -344,7 +349,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
   /** Like publish(), with the value as JSON, for subscribeJson(). Rejects what JSON would lose, such as a Set or NaN. */
   publishJson(topic: string, value: unknown, options?: PublishOptions): Promise<void> {
     try {
-      return this.publish(topic, jsonText(value), options);
+      return this.publish(topic, jsonText(value, 'value', 'ERR_MESSAGE_TOO_LARGE'), options);
     } catch (error) {
       return this.#unlessLate('publish()', Promise.reject(error));
     }
@@ -430,7 +435,10 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
    * "ip:port". Rejects with ERR_TIMEOUT or ERR_MEMBER_UNKNOWN.
    */
   async ping(member: Member | string): Promise<number> {
-    return this.#parts.call('ping', nameArgument(this, 'member', member));
+    const name = nameArgument(this, 'member', member);
+    this.#pings ??= new Places(this.#parts.clock, PING_CALLS_MAX);
+    if (!this.#pings.take()) await this.#pings.wait();
+    return this.#parts.call('ping', name).finally(this.#pings.leave);
   }
 
   /**

@@ -1,4 +1,4 @@
-import { bytesOf, textOf } from '../../core/util/bytes.ts';
+import { bytesOf, isWellFormed } from '../../core/util/bytes.ts';
 import { invalidArgument } from '../../core/util/error-helpers.ts';
 import { HearsayError } from '../../core/util/errors.ts';
 import { unknownKeys } from '../../core/util/misspelling.ts';
@@ -26,7 +26,7 @@ export function dataArgument(field: string, data: unknown): Uint8Array {
 export function topicArgument(topic: unknown): string {
   // Most topics are ASCII, and need no encoding for this check.
   if (typeof topic === 'string' && topic.length <= TOPIC_BYTES_MAX && isAscii(topic)) return topic;
-  const isText = typeof topic === 'string' && topic !== '' && textOf(bytesOf(topic)) === topic;
+  const isText = isWellFormed(topic) && topic !== '';
   if (isText && bytesOf(topic).length <= TOPIC_BYTES_MAX) return topic;
   throw invalidArgument(invalidValue('topic', topic, `a text of 1 to ${TOPIC_BYTES_MAX} bytes`));
 }
@@ -67,7 +67,7 @@ export function tagsArgument(tags: unknown): Uint8Array {
 /** Returns the name or address of a target, which may be a Member, a name or an "ip:port". */
 export function targetArgument(field: string, target: unknown): string {
   const name = isRecord(target) ? target['name'] : target;
-  if (typeof name !== 'string' || name === '')
+  if (!isWellFormed(name) || name === '')
     throw invalidArgument(invalidValue(field, target, 'a member, its name or its "ip:port"'));
   return name;
 }

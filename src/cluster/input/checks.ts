@@ -1,5 +1,6 @@
 import { isUint8Array } from 'node:util/types';
 import { parseIp } from '../../core/util/address.ts';
+import { isWellFormed } from '../../core/util/bytes.ts';
 import { describeText } from '../../core/util/printable.ts';
 import { encodeTags, type Tags } from '../../core/wire/tags.ts';
 import { LOG_LEVELS } from '../events/logger.ts';
@@ -12,6 +13,7 @@ import { parseHostPort } from './resolve.ts';
 const KEY_BYTES = [16, 24, 32];
 const KEY_FORMS = '16, 24 or 32 bytes, or their base64';
 
+const WELL_FORMED = 'a name and a value without half of a surrogate pair';
 const DATA_FORMS = 'a Uint8Array or text';
 
 /** True for an object with named fields. */
@@ -84,10 +86,16 @@ export function dataProblem(field: string, data: unknown): string | undefined {
 /** Encodes tags as metadata, or returns the problem. */
 export function parseTags(tags: unknown): Uint8Array | string {
   if (!isRecord(tags)) return invalidValue('tags', tags, "an object of texts such as { role: 'web' }");
-  const wrong = Object.entries(tags).filter(([, value]) => typeof value !== 'string');
+  const wrong = Object.entries(tags).filter((pair) => !pair.every(isWellFormed));
   if (wrong.length === 0) return encodeTags(tags as Tags);
   return wrong
-    .map(([name, value]) => invalidValue(`tags.${describeText(name).slice(1, -1)}`, value, 'a text'))
+    .map(([name, value]) =>
+      invalidValue(
+        `tags.${describeText(name).slice(1, -1)}`,
+        value,
+        typeof value === 'string' ? WELL_FORMED : 'a text',
+      ),
+    )
     .join('; ');
 }
 

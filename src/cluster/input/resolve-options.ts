@@ -11,7 +11,7 @@ import {
 } from '../../core/protocol/base/config.ts';
 import { profileFor, TUNING } from '../../core/protocol/base/tuning.ts';
 import { parseIp } from '../../core/util/address.ts';
-import { bytesOf } from '../../core/util/bytes.ts';
+import { bytesOf, isWellFormed } from '../../core/util/bytes.ts';
 import { HearsayError } from '../../core/util/errors.ts';
 import { unknownKeys } from '../../core/util/misspelling.ts';
 import { isIntegerWithin } from '../../core/util/numbers.ts';
@@ -179,7 +179,7 @@ class OptionReader {
   #text(field: string, fallback: string, minBytes: number, maxBytes: number): string {
     const value = this.#given[field];
     if (value === undefined) return fallback;
-    const length = typeof value === 'string' ? bytesOf(value).length : -1;
+    const length = isWellFormed(value) ? bytesOf(value).length : -1;
     if (length >= minBytes && length <= maxBytes) return value as string;
     this.#refuse(field, value, `a text of ${minBytes} to ${maxBytes} bytes`);
     return fallback;

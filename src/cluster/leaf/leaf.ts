@@ -295,7 +295,7 @@ export class Leaf extends EventEmitter<LeafEventMap> implements AsyncDisposable 
     options: PublishOptions | undefined,
   ): Promise<void> {
     topicArgument(topic);
-    const bytes = messageArgument('publish', form === 'json' ? jsonText(data) : data);
+    const bytes = messageArgument('publish', form === 'json' ? jsonText(data, 'value', 'ERR_MESSAGE_TOO_LARGE') : data);
     const { self = true, confirm, signal } = publishOptions(options);
     if (this.#stopping) throw stopped();
     const sent = confirm ? this.#publisher.publishConfirmed(topic, bytes) : this.#publisher.publish(topic, bytes);

@@ -48,7 +48,7 @@ export class LeafMap {
 
   /** Like set(), with the value serialized as JSON. getJson() reads it. */
   async setJson(key: string, value: unknown, options?: { readonly ttlMs?: number | undefined }): Promise<void> {
-    await this.set(key, bytesOf(jsonText(value)), options);
+    await this.set(key, bytesOf(jsonText(value, 'value', 'ERR_MAP_LIMIT')), options);
   }
 
   /** Resolves with false when the key does not exist. */

@@ -1,4 +1,4 @@
-import { bytesOf } from '../../core/util/bytes.ts';
+import { bytesOf, isWellFormed } from '../../core/util/bytes.ts';
 import { HearsayError } from '../../core/util/errors.ts';
 import { unknownKeys } from '../../core/util/misspelling.ts';
 import { isIntegerWithin } from '../../core/util/numbers.ts';
@@ -114,7 +114,7 @@ export function leafSettings(options: LeafOptions<Seeds, PartialLogger>): LeafSe
 }
 
 function isText(value: unknown, minBytes: number, maxBytes: number): boolean {
-  if (typeof value !== 'string') return false;
+  if (!isWellFormed(value)) return false;
   const { length } = bytesOf(value);
   return length >= minBytes && length <= maxBytes;
 }

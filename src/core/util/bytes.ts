@@ -46,6 +46,11 @@ export function bytesOf(text: string): Uint8Array {
   return bytes;
 }
 
+/** True for a string that UTF-8 can represent. bytesOf() would change half of a surrogate pair into U+FFFD. */
+export function isWellFormed(text: unknown): text is string {
+  return typeof text === 'string' && !/\p{Surrogate}/u.test(text);
+}
+
 /** Converts each byte of [start, end) to one character. Use it for keys of a Map. */
 export function latin1(bytes: Uint8Array, start = 0, end = bytes.length): string {
   if (end - start > SHORT_BYTES) return Buffer.from(bytes.subarray(start, end)).toString('latin1');

@@ -1,7 +1,13 @@
-import { HearsayError } from './errors.ts';
+import { errorMessage } from './error-message.ts';
+import { type ErrorCode, HearsayError } from './errors.ts';
 
 /** The maximum nesting depth of toJson(). Deeper values are refused, which also catches circular references. */
 const DEPTH_MAX = 100;
+/** No limit of hearsay lets longer JSON through. With shared references, a small value can have far more. */
+const CHARACTERS_MAX = 2 ** 24;
+/** The most that JSON writes for a scalar other than a string, with its comma, and for a character of a string. */
+const SCALAR_CHARACTERS = 26;
+const ESCAPE_CHARACTERS = 6;
 /** Maximum number of characters of a path in an error. */
 const PATH_CHARACTERS = 200;
 
@@ -22,6 +28,8 @@ interface Problem {
   readonly found: string;
 }
 
+const TOO_LONG: Problem = { path: '', found: 'too much' };
+
 /**
  * Like JSON.stringify(), but throws a TypeError if a value would not survive the round trip through JSON. The error
  * names the value's path. Properties that are undefined are allowed and left out, because they still read as undefined
@@ -30,30 +38,75 @@ interface Problem {
 export function toJson(value: unknown, root: string): string {
   if (typeof value === 'string' && PLAIN_TEXT.test(value)) return `"${value}"`;
   if (Number.isFinite(value)) return String(value);
-  const problem = problemIn(value, 0, true);
+  const problem = problemOf(value, true);
   if (!problem) return JSON.stringify(value);
-  throw new TypeError(describe(root, problem));
+  throw problem === TOO_LONG ? new RangeError(tooLong(root)) : new TypeError(describe(root, problem));
 }
 
 /**
  * Like JSON.stringify(), but throws ERR_ARGUMENT_INVALID where that would lose data, as with a Map or NaN. Unlike
  * toJson(), it lets a value change its type: toJSON() is used, and an instance of a class becomes its fields.
  */
-export function jsonText(value: unknown, root = 'value'): string {
-  // This comes first, because it throws for a circular reference.
-  const text = JSON.stringify(value);
-  const problem = text === undefined ? { path: '', found: typeof value } : problemIn(value, 0, false);
-  if (problem) throw new HearsayError('ERR_ARGUMENT_INVALID', `${describe(root, problem)}. ${FIX}`);
-  return text;
+export function jsonText(value: unknown, root = 'value', sizeCode: ErrorCode = 'ERR_ARGUMENT_INVALID'): string {
+  let problem: Problem | undefined;
+  try {
+    problem = problemOf(value, false);
+    const text = problem ? undefined : JSON.stringify(value);
+    if (text !== undefined) return text;
+  } catch (cause) {
+    // A circular reference, a BigInt, or more levels than the stack holds.
+    throw new HearsayError('ERR_ARGUMENT_INVALID', `${root}: expected a JSON value: ${errorMessage(cause)}`, { cause });
+  }
+  if (problem === TOO_LONG) throw new HearsayError(sizeCode, tooLong(root));
+  throw new HearsayError(
+    'ERR_ARGUMENT_INVALID',
+    `${describe(root, problem ?? { path: '', found: typeof value })}. ${FIX}`,
+  );
+}
+
+function tooLong(root: string): string {
+  return `${root}: its JSON has more than ${CHARACTERS_MAX} characters`;
+}
+
+/** How many more characters problemIn() may find, if each scalar is as long as it can be. */
+let room = 0;
+
+/** Finds what keeps a value from being written, before the memory for its JSON is spent. */
+function problemOf(value: unknown, isExact: boolean): Problem | undefined {
+  room = CHARACTERS_MAX;
+  const problem = problemIn(value, 0, isExact);
+  if (room >= 0) return problem;
+  if (isTooLong(value)) return TOO_LONG;
+  room = Number.POSITIVE_INFINITY;
+  return problemIn(value, 0, isExact);
+}
+
+/** Counts while JSON is written, and leaves out all that follows the limit. It may count too little, never too much. */
+function isTooLong(value: unknown): boolean {
+  let length = -1;
+  JSON.stringify(value, function count(this: unknown, key: string, item: unknown): unknown {
+    if (length > CHARACTERS_MAX) return undefined;
+    if (Array.isArray(this)) length++;
+    else if (item !== undefined) length += key.length + 1;
+    if (isScalar(item)) length += JSON.stringify(item).length;
+    // Only the length counts, so the text stays short.
+    return isScalar(item) ? 0 : item;
+  });
+  return length > CHARACTERS_MAX;
 }
 
 function describe(root: string, { path, found }: Problem): string {
   return `${root}${path.slice(0, PATH_CHARACTERS)}: expected a JSON value, got ${found}`;
 }
 
-/** The loops below ask this first, which is cheaper than a recursive call. */
 function isScalar(value: unknown): value is string | boolean | null {
   return typeof value === 'string' || Number.isFinite(value) || typeof value === 'boolean' || value === null;
+}
+
+/** Like isScalar(), and takes the value's share of `room`. The loops ask this first, to spare a recursive call. */
+function takesScalar(value: unknown): value is string | boolean | null {
+  room -= SCALAR_CHARACTERS + (typeof value === 'string' ? ESCAPE_CHARACTERS * value.length : 0);
+  return isScalar(value);
 }
 
 /**
@@ -66,7 +119,8 @@ function problemIn(
   isExact: boolean,
   name: string | number | null = '',
 ): Problem | undefined {
-  if (isScalar(value)) return undefined;
+  if (takesScalar(value)) return undefined;
+  if (room < 0) return TOO_LONG;
   if (typeof value === 'number') return { path: '', found: String(value) };
   if (typeof value !== 'object') return isExact ? { path: '', found: typeof value } : undefined;
   if (isExact && depth === DEPTH_MAX) return { path: '', found: `a circular reference, or over ${DEPTH_MAX} levels` };
@@ -74,7 +128,7 @@ function problemIn(
     return problemInConverted(value as Convertible, depth, name);
   if (Array.isArray(value)) {
     for (let i = 0; i < value.length; i++) {
-      const problem = isScalar(value[i]) ? undefined : problemIn(value[i], depth + 1, isExact, i);
+      const problem = takesScalar(value[i]) ? undefined : problemIn(value[i], depth + 1, isExact, i);
       if (problem) return { ...problem, path: `[${i}]${problem.path}` };
     }
     return undefined;
@@ -89,7 +143,8 @@ function problemIn(
   for (const key in value) {
     if (isInstance && !Object.hasOwn(value, key)) continue;
     const item = (value as Record<string, unknown>)[key];
-    const problem = item === undefined || isScalar(item) ? undefined : problemIn(item, depth + 1, isExact, key);
+    room -= ESCAPE_CHARACTERS * key.length;
+    const problem = item === undefined || takesScalar(item) ? undefined : problemIn(item, depth + 1, isExact, key);
     if (problem) return { ...problem, path: `.${key}${problem.path}` };
   }
   return undefined;
@@ -99,7 +154,10 @@ function problemInConverted(value: Convertible, depth: number, name: string | nu
   // A date and a Buffer are costly to convert, and their results are known.
   if (typeof value.getTime === 'function')
     return Number.isNaN(value.getTime()) ? { path: '', found: String(value) } : undefined;
-  if (value instanceof Uint8Array) return undefined;
+  if (value instanceof Uint8Array) {
+    room -= '255,'.length * value.length;
+    return undefined;
+  }
   return problemIn(value.toJSON(String(name)), depth, false, null);
 }
 

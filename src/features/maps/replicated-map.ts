@@ -11,7 +11,8 @@ import type { ExchangeReport } from './replication/exchange/exchanges.ts';
 import type { Synced } from './replication/exchange/initial-sync.ts';
 import type { Replica } from './replication/replica.ts';
 import type { ReplicaStats } from './replication/replica-stats.ts';
-import { checkLength, type MapLimits } from './store/limits.ts';
+import { keyBytesOf, soughtBytesOf } from './store/key-text.ts';
+import type { MapLimits } from './store/limits.ts';
 import type { MapStore } from './store/map-store.ts';
 import { groupKey, KEY_SPACE, nodeOf, parseKey, payloadIn, recordKey, type Space } from './store/record.ts';
 import { KIND } from './store/record-table.ts';
@@ -169,7 +170,7 @@ export class ReplicatedMap {
   }
 
   setJson(key: string, value: unknown, options: SetOptions = {}): void {
-    this.set(key, jsonText(value), options);
+    this.set(key, jsonText(value, 'value', 'ERR_MAP_LIMIT'), options);
   }
 
   /** Deletes a key, even if its value has not arrived here yet. Returns false when this replica had no value. */
@@ -183,7 +184,7 @@ export class ReplicatedMap {
    */
   deleteFor(token: Uint8Array, key: string): boolean {
     this.#assertOpen();
-    const whole = recordKey(KEY_SPACE.shared, NO_GROUP, bytesOf(key));
+    const whole = recordKey(KEY_SPACE.shared, NO_GROUP, soughtBytesOf(key));
     const held = this.record(whole);
     const isRepeated = held?.kind === KIND.tombstone && bytesEqual(payloadIn(held.value), token);
     if (!isRepeated && !this.has(key)) return this.delete(key);
@@ -246,14 +247,14 @@ export class ReplicatedMap {
     set: (key: string, value: Uint8Array | string, options: SetOptions = {}): void =>
       this.#set(KEY_SPACE.own, this.#nodeBytes, key, value, options),
     setJson: (key: string, value: unknown, options: SetOptions = {}): void =>
-      this.own.set(key, jsonText(value), options),
+      this.own.set(key, jsonText(value, 'value', 'ERR_MAP_LIMIT'), options),
     delete: (key: string): boolean => this.#delete(KEY_SPACE.own, this.#nodeBytes, key),
     entries: (): IterableIterator<[key: string, value: Uint8Array]> => this.of(this.#store.node).entries(),
   } as const;
 
   /** The namespace of another node. */
   of(owner: string): Namespace {
-    const group = bytesOf(owner);
+    const group = soughtBytesOf(owner);
     const store = this.#store;
     return {
       owner,
@@ -391,7 +392,7 @@ export class ReplicatedMap {
   /** The pieces of a snapshot, about ten thousand bytes each. The map may be changed between them. */
   snapshot(options: SnapshotOptions = {}): IterableIterator<Uint8Array> {
     const { keys } = readOptions('map.snapshot()', options, { keys: AS_IS });
-    const chosen = keys && Array.from(keys, (key) => recordKey(KEY_SPACE.shared, NO_GROUP, bytesOf(key)));
+    const chosen = keys && Array.from(keys, (key) => recordKey(KEY_SPACE.shared, NO_GROUP, soughtBytesOf(key)));
     return snapshotChunks(this.#store, this.name, chosen);
   }
 
@@ -478,7 +479,7 @@ export class ReplicatedMap {
   }
 
   #view(owner: Uint8Array, key: string): Uint8Array | undefined {
-    return this.#store.get(recordKey(KEY_SPACE.own, owner, bytesOf(key)))?.payload;
+    return this.#store.get(recordKey(KEY_SPACE.own, owner, soughtBytesOf(key)))?.payload;
   }
 
   #set(space: Space, group: Uint8Array, key: string, value: Uint8Array | string, options: SetOptions): void {
@@ -500,7 +501,7 @@ export class ReplicatedMap {
 
   #delete(space: Space, group: Uint8Array, key: string): boolean {
     this.#assertOpen();
-    const keyBytes = bytesOf(key);
+    const keyBytes = soughtBytesOf(key);
     const whole = recordKey(space, group, keyBytes);
     const hasValue = this.#store.get(whole) !== undefined;
     // Write a tombstone even if we have no value, as long as another node's write of this key may still be on its way
@@ -515,18 +516,6 @@ export class ReplicatedMap {
     if (this.#isClosed)
       throw new HearsayError('ERR_MAP_CLOSED', `map ${JSON.stringify(this.name)} was closed; open it again`);
   }
-}
-
-/**
- * Encodes a key. It refuses unpaired surrogates: UTF-8 cannot represent them, so different keys would get the same
- * bytes.
- */
-function keyBytesOf(field: string, key: string, bytesMax: number): Uint8Array {
-  const bytes = bytesOf(key);
-  checkLength(field, bytes.length, bytesMax);
-  if (bytes.length === key.length || !/\p{Surrogate}/u.test(key)) return bytes;
-  const problem = `${field}: expected well-formed text, got half of a surrogate pair in ${JSON.stringify(key)}`;
-  throw new HearsayError('ERR_ARGUMENT_INVALID', problem);
 }
 
 const encoder = new TextEncoder();

@@ -1,11 +1,14 @@
 import type { MemberInfo } from '../../../core/protocol/base/types.ts';
+import { isWellFormed } from '../../../core/util/bytes.ts';
 import type { Clock } from '../../../core/util/clock.ts';
+import { invalidArgument } from '../../../core/util/error-helpers.ts';
 import { HearsayError } from '../../../core/util/errors.ts';
 import { STATUS } from '../../../core/wire/constants.ts';
 import type { MapDriver } from '../../../features/maps/map-driver.ts';
 import type { MapOptions } from '../../../features/maps/map-options.ts';
 import type { MapUsage } from '../../../features/maps/replicated-map.ts';
 import type { Warn } from '../../events/logger.ts';
+import { invalidValue } from '../../input/describe.ts';
 import type { ClusterSettings } from '../../options.ts';
 import { ClusterMap } from './map.ts';
 import { MAP_REQUEST_MS, MapHolders } from './map-holders.ts';
@@ -64,6 +67,7 @@ export class ClusterMaps {
   }
 
   #open(name: string, options: MapOptions | undefined, isStandby: boolean): HeldMap {
+    if (!isWellFormed(name)) throw invalidArgument(invalidValue('map', name, 'a name of well-formed text'));
     const replica = this.#driver.open(name, options, isStandby);
     const map = new ClusterMap(replica, this.#clock, this.#warn, () => this.#maps.delete(name));
     const held = { map, options: { ...options } };

@@ -1,4 +1,5 @@
-import { bytesOf, textOf } from '../../../core/util/bytes.ts';
+import { textOf } from '../../../core/util/bytes.ts';
+import { soughtBytesOf } from '../store/key-text.ts';
 import type { MapStore } from '../store/map-store.ts';
 import { expiryOf, KEY_SPACE, payloadIn, recordKey } from '../store/record.ts';
 import { KIND } from '../store/record-table.ts';
@@ -58,7 +59,7 @@ export class KeyCache {
 
   #load(key: string): Cached | undefined {
     const { table } = this.#store;
-    const slot = table.find(recordKey(KEY_SPACE.shared, NO_GROUP, bytesOf(key)));
+    const slot = table.find(recordKey(KEY_SPACE.shared, NO_GROUP, soughtBytesOf(key)));
     if (slot < 0 || table.kind(slot) !== KIND.value) return undefined;
     const cached = { slot, version: table.version(slot), expiresMs: expiryOf(table.value(slot)), text: undefined };
     this.#charge(ENTRY_BYTES + key.length);

@@ -46,7 +46,7 @@ describe.each(['member', 'leaf'])('a %s', (role) => {
     expect(warnings).toEqual([expect.stringMatching(/^HEARSAY_NOT_JSON .*"other".*"t"/)]);
     expect((role === 'leaf' ? node.stats : await node.stats()).notJson).toBe(3);
     await expect(node.publishJson('t', undefined)).rejects.toMatchObject(INVALID);
-    await expect(node.publishJson('t', 1n)).rejects.toThrow(TypeError);
+    await expect(node.publishJson('t', 1n)).rejects.toMatchObject({ code: 'ERR_ARGUMENT_INVALID' });
   });
 
   test('lets a running listener of JSON finish before it leaves', async () => {

@@ -36,6 +36,7 @@ describe.runIf(process.platform === 'linux')('a burst on one core causes no susp
     { kind: 'reliable', count: 2000, delivered: 0, arrives: 'messages' },
     { kind: 'set', count: 10_000, delivered: 0, arrives: 'keys' },
     { kind: 'send', count: 10_000, delivered: 0, arrives: 'messages' },
+    { kind: 'ping', count: 20_000, delivered: 0, arrives: undefined },
     // Datagrams may be lost.
     { kind: 'datagram', count: 10_000, delivered: 0, arrives: undefined },
   ])('$count concurrent calls: $kind', async ({ kind, count, delivered, arrives }) => {

@@ -14,6 +14,7 @@ const CALLS = {
   send: (i) => cluster.send('b', `key-${i}`),
   datagram: (i) => cluster.send('b', `key-${i}`, { reliable: false }),
   reliable: (i) => cluster.send('b', `key-${i}`, { reliable: true }),
+  ping: async () => void (await cluster.ping('b')),
   set: (i) => void map.set(`key-${i}`, 'value'),
 };
 
