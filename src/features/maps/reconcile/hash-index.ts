@@ -1,9 +1,7 @@
 import { assert } from '../../../core/util/assert.ts';
+import { PAGE_BITS, PAGE_MASK, pageSlots } from './pages.ts';
 import type { HashIndexView, RangeSum } from './port.ts';
 
-/** A page holds 2^PAGE_BITS slots. The index grows by adding a page, so nothing has to be copied. */
-const PAGE_BITS = 10;
-const PAGE_MASK = (1 << PAGE_BITS) - 1;
 /**
  * A slot has four words: its position, its fingerprint (low and high), and a link to the next slot in its bucket. The
  * link is that slot's number plus one, so that 0 ends the chain.
@@ -21,6 +19,9 @@ const LOAD_MAX = 4;
 const NODE_WORDS = 3;
 /** log2 of the maximum number of buckets in a part: the bits of a 32-bit position that do not select the part. */
 const BITS_MAX = 32 - PART_BITS;
+/** All empty indexes share these. */
+const NO_TOP = new Uint32Array(2 * PARTS * NODE_WORDS);
+const NO_PARTS: (Part | undefined)[] = Array.from({ length: PARTS }, () => undefined);
 
 interface Part {
   /** log2 of the number of buckets. */
@@ -52,16 +53,15 @@ export class HashIndex implements HashIndexView {
   readonly keyId: number;
   readonly #pages: Uint32Array[] = [];
   /** The tree levels above the parts. Its leaves hold the same values as the roots of the parts. */
-  readonly #top = new Uint32Array(2 * PARTS * NODE_WORDS);
-  readonly #parts: (Part | undefined)[] = [];
+  #top = NO_TOP;
+  /** Parts are made when they are needed, because most stores are small. */
+  #parts = NO_PARTS;
 
   /**
    * `keyId` identifies the hash key with which a StateHash calculates the positions and fingerprints for this index.
    */
   constructor(keyId: number) {
     this.keyId = keyId;
-    // Parts are made when they are needed, because most stores are small.
-    for (let i = 0; i < PARTS; i++) this.#parts.push(undefined);
   }
 
   get size(): number {
@@ -73,9 +73,9 @@ export class HashIndex implements HashIndexView {
    * gaps.
    */
   add(slot: number, position: number, low: number, high: number): void {
-    while (slot >>> PAGE_BITS >= this.#pages.length) this.#pages.push(new Uint32Array(SLOT_WORDS << PAGE_BITS));
     const at = (slot & PAGE_MASK) * SLOT_WORDS;
-    const page = this.#pages[slot >>> PAGE_BITS] as Uint32Array;
+    let page = this.#pages[slot >>> PAGE_BITS];
+    if (!page || at >= page.length) page = this.#grow(slot);
     const index = position >>> (32 - PART_BITS);
     let part = this.#parts[index];
     if (!part) {
@@ -212,6 +212,15 @@ export class HashIndex implements HashIndexView {
       if (isIn && !visit(slot, page[at + 1] as number, page[at + 2] as number)) return false;
     }
     return true;
+  }
+
+  /** Returns the page for a slot that has no room yet. */
+  #grow(slot: number): Uint32Array {
+    if (this.#top === NO_TOP) [this.#top, this.#parts] = [NO_TOP.slice(), NO_PARTS.slice()];
+    const page = new Uint32Array(pageSlots(slot) * SLOT_WORDS);
+    page.set(this.#pages[slot >>> PAGE_BITS] ?? []);
+    this.#pages[slot >>> PAGE_BITS] = page;
+    return page;
   }
 
   #forget(part: Part, position: number, low: number, high: number): void {

@@ -1,6 +1,6 @@
-const PAGE_BITS = 10;
-const PAGE_MASK = (1 << PAGE_BITS) - 1;
-const CAPACITY_MIN = 64;
+import { PAGE_BITS, PAGE_MASK, pageSlots } from './pages.ts';
+
+const CAPACITY_MIN = 8;
 
 /**
  * The slots of a store's records, ordered by their last local change, newest first: the activity list of "peel back and
@@ -35,10 +35,15 @@ export class RecentList {
   /** Moves a slot to the front. */
   touch(slot: number): void {
     this.remove(slot);
-    while (slot >>> PAGE_BITS >= this.#present.length) this.#present.push(new Float64Array(1 << PAGE_BITS));
+    let page = this.#present[slot >>> PAGE_BITS];
+    if (!page || (slot & PAGE_MASK) >= page.length) {
+      const larger = new Float64Array(pageSlots(slot));
+      larger.set(page ?? []);
+      this.#present[slot >>> PAGE_BITS] = page = larger;
+    }
     if (this.#end === this.#slots.length) this.#compact();
     this.#stamp++;
-    (this.#present[slot >>> PAGE_BITS] as Float64Array)[slot & PAGE_MASK] = this.#stamp;
+    page[slot & PAGE_MASK] = this.#stamp;
     this.#slots[this.#end] = slot;
     this.#stamps[this.#end++] = this.#stamp;
     this.#length++;

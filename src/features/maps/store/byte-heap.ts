@@ -1,5 +1,5 @@
 /** Page sizes double from FIRST_PAGE_BYTES up to PAGE_BYTES. They start small, because most stores are small. */
-const FIRST_PAGE_BYTES = 1 << 16;
+const FIRST_PAGE_BYTES = 512;
 const PAGE_BYTES = 1 << 20;
 /** Block sizes are multiples of this. */
 const STEP = 16;
@@ -42,7 +42,7 @@ export class ByteHeap {
       return;
     }
     if (this.#top + size > this.#openBytes) {
-      this.#openBytes = Math.min(PAGE_BYTES, 2 * this.#openBytes || FIRST_PAGE_BYTES);
+      this.#openBytes = Math.min(PAGE_BYTES, Math.max(FIRST_PAGE_BYTES, 2 * this.#openBytes, size));
       this.#openPage = this.#newPage(new Uint8Array(this.#openBytes));
       this.#top = 0;
     }

@@ -1,6 +1,7 @@
 import type { MapRecords } from '../../../core/kernels/contract.ts';
 import { HashIndex } from '../reconcile/hash-index.ts';
 import { StateHash } from '../reconcile/hashes.ts';
+import { PAGE_MASK as MASK, PAGE_BITS, pageSlots } from '../reconcile/pages.ts';
 import type { StateEntry } from '../reconcile/port.ts';
 import { RecentList } from '../reconcile/recent-list.ts';
 import { WriterLog } from '../reconcile/writer-log.ts';
@@ -8,10 +9,6 @@ import { ByteHeap } from './byte-heap.ts';
 
 /** Kinds of records, the values of StateEntry.kind. Append only. */
 export const KIND = { value: 0, tombstone: 1 } as const;
-
-const PAGE_BITS = 10;
-const PAGE = 1 << PAGE_BITS;
-const MASK = PAGE - 1;
 
 /**
  * The layout of a record's row, which fills one cache line. NUMBER holds the indexes of its Float64 fields
@@ -32,9 +29,17 @@ const WORD = {
 } as const;
 
 class Page {
-  readonly numbers = new Float64Array(PAGE * NUMBER.stride);
-  readonly words = new Uint32Array(this.numbers.buffer);
-  readonly writers: string[] = [];
+  readonly numbers: Float64Array;
+  readonly words: Uint32Array;
+  readonly writers: string[];
+
+  /** Takes over the rows of `smaller`. */
+  constructor(slots: number, smaller: Page | undefined) {
+    this.numbers = new Float64Array(slots * NUMBER.stride);
+    this.words = new Uint32Array(this.numbers.buffer);
+    this.words.set(smaller?.words ?? []);
+    this.writers = smaller?.writers ?? [];
+  }
 }
 
 /**
@@ -169,9 +174,10 @@ export class RecordTable {
     const { position, low, high } = this.hash;
     const { key, value } = entry;
     const target = slot >= 0 ? slot : (this.#free.pop() ?? this.#slots++);
-    while (target >>> PAGE_BITS >= this.#pages.length) this.#pages.push(new Page());
-    const { numbers, words, writers } = this.#pages[target >>> PAGE_BITS] as Page;
     const at = (target & MASK) * WORD.stride;
+    const page = this.#pages[target >>> PAGE_BITS];
+    if (!page || at >= page.words.length) this.#pages[target >>> PAGE_BITS] = new Page(pageSlots(target), page);
+    const { numbers, words, writers } = this.#pages[target >>> PAGE_BITS] as Page;
     if (slot >= 0) {
       // The key is unchanged, so its position in the index is too.
       this.index.replace(slot, position, low, high);
