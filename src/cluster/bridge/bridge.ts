@@ -9,6 +9,7 @@ import type { LogLevel } from '../events/logger.ts';
 import type { SharedArenas } from '../members/shared-arenas.ts';
 import type { SourceResult } from '../seeds/lookup.ts';
 import type { RuntimeEvent } from './change-log.ts';
+import type { MapArrivals, MapSends } from './map-packets.ts';
 import type { BroadcastMode, Delivery } from './delivery.ts';
 import type { KeyRotation, KeySurvey } from './key-rotation.ts';
 import type { RollCall } from './roll-call.ts';
@@ -22,6 +23,8 @@ export interface RuntimeCommands {
   /** Announces that we leave. Returns whether the update was sent before the timeout. */
   leave: { args: [timeoutMs: number]; answer: boolean };
   setMeta: { args: [meta: Uint8Array, timeoutMs: number]; answer: boolean };
+  /** Replaces the offers in our row. Returns false when it has no room for them. */
+  setOffers: { args: [offers: Uint8Array]; answer: boolean };
   /**
    * Sends a broadcast. Unless the options have `wantsReport`, the answer comes at once, and counts all other members as
    * unconfirmed. For a batch of messages, the answer is either one Delivery for all of them or one for each.
@@ -163,6 +166,7 @@ export interface WireError {
 export type ToWorker =
   /** One write to a link (link-records.ts). */
   | Uint8Array
+  | MapSends
   | { readonly kind: 'call'; readonly id: number; readonly name: RuntimeCommandName; readonly args: readonly unknown[] }
   | { readonly kind: 'peerLinks'; readonly commands: readonly LinkCommand[] }
   | { readonly kind: 'maps'; readonly commands: readonly MapCommand[] }
@@ -181,6 +185,7 @@ export type FromWorker =
   | number
   /** One chunk of data that has arrived on a link (link-records.ts). */
   | Uint8Array
+  | MapArrivals
   | { readonly kind: 'ready'; readonly hello: RuntimeHello; readonly arenas: SharedArenas }
   /** The start failed, or the node has ended because of an error. */
   | { readonly kind: 'failed'; readonly error: WireError }
