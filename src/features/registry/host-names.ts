@@ -16,6 +16,8 @@ export class HostNames {
   readonly #open: Open;
   /** By host name. */
   readonly #upstreams = new Map<string, Upstream<unknown>>();
+  /** At this size, the names that have lost their instances are forgotten. */
+  #pruneAt = 0;
 
   constructor(directory: Directory, open: Open) {
     this.#directory = directory;
@@ -28,7 +30,12 @@ export class HostNames {
     if (known) return known;
     const upstream = this.#upstreamOf(hostname);
     // Names of services that do not exist must take no memory.
-    if (upstream.candidates().length > 0) this.#upstreams.set(hostname, upstream);
+    if (upstream.candidates().length === 0) return upstream;
+    if (this.#upstreams.size >= this.#pruneAt) {
+      for (const [name, one] of this.#upstreams) if (one.candidates().length === 0) this.#upstreams.delete(name);
+      this.#pruneAt = 2 * this.#upstreams.size;
+    }
+    this.#upstreams.set(hostname, upstream);
     return upstream;
   }
 
