@@ -87,7 +87,7 @@ import { noteStart } from './start/repeated-start.ts';
 import { startRuntime, withFreeName } from './start/start-runtime.ts';
 
 /** More pings at once would crowd the failure detector's packets out of the sockets. */
-const PING_CALLS_MAX = 128;
+export const PING_CALLS_MAX = 128;
 
 /** How long leave() and setMeta() wait until their update is sent, ms. */
 const BROADCAST_TIMEOUT_MS = 5000;

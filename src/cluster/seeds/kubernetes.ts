@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { formatAddress, parseIp } from '../../core/util/address.ts';
-import { checkIdentity } from '../../core/util/tls-identity.ts';
+import { checkIdentity } from './tls-identity.ts';
 import { DEFAULT_PORT } from '../input/resolve.ts';
 import { inTime } from './in-time.ts';
 

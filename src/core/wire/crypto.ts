@@ -77,8 +77,8 @@ export function systemNonces(clock: () => number = () => 0): NonceSource {
   const nonce = new Uint8Array(NONCE_BYTES);
   const nonceView = new DataView(nonce.buffer);
   const drawStart = (): bigint => {
-    // Clones may also share the state of the random generator. The nanosecond of the draw tells them apart.
-    nonce.set(hmac(randomFillSync(new Uint8Array(32)), `${process.hrtime.bigint()}`).subarray(0, NONCE_BYTES));
+    // Clones may also share the state of the random generator. The moment of the draw tells them apart.
+    nonce.set(hmac(randomFillSync(new Uint8Array(32)), `${clock()}`).subarray(0, NONCE_BYTES));
     state.set(nonce);
     return view.getBigUint64(COUNTER_AT);
   };

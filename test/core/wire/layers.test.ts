@@ -240,7 +240,6 @@ describe('encryption', () => {
 
     it.each([60e6, -60e6])('clones with equal random numbers part when their clock moves by %d µs', (jumpUs) => {
       const random = vi.spyOn(crypto, 'randomFillSync').mockImplementation((bytes) => bytes);
-      const time = vi.spyOn(process.hrtime, 'bigint').mockReturnValue(1n);
       syncBuiltinESMExports();
       onTestFinished(() => {
         random.mockRestore();
@@ -250,8 +249,9 @@ describe('encryption', () => {
       const [a, b] = [systemNonces(() => nowUs), systemNonces(() => nowUs)];
       expect(next(a)).toBe(next(b));
       nowUs += jumpUs;
-      time.mockReturnValueOnce(2n).mockReturnValueOnce(3n);
-      expect(next(a) >> 64n).not.toBe(next(b) >> 64n);
+      const ofA = next(a);
+      nowUs++;
+      expect(ofA >> 64n).not.toBe(next(b) >> 64n);
     });
   });
 

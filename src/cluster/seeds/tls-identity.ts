@@ -1,5 +1,5 @@
 import type { PeerCertificate } from 'node:tls';
-import { parseIp } from './address.ts';
+import { parseIp } from '../../core/util/address.ts';
 
 /** Like tls.checkServerIdentity(), which in some releases of Node refuses every IPv6 address. */
 export function checkIdentity(host: string, certificate: PeerCertificate): Error | undefined {
