@@ -1,5 +1,6 @@
 import { isIP } from 'node:net';
-import { type ConnectionOptions, checkServerIdentity } from 'node:tls';
+import type { ConnectionOptions } from 'node:tls';
+import { checkIdentity } from '../../cluster/seeds/tls-identity.ts';
 import { parseAddressParts } from '../../core/util/address.ts';
 
 /**
@@ -29,6 +30,6 @@ export function tlsOptions(
   return {
     rejectUnauthorized: verifiesTls,
     servername: isIP(name) ? '' : name,
-    checkServerIdentity: (_, certificate) => checkServerIdentity(name, certificate),
+    checkServerIdentity: (_, certificate) => checkIdentity(name, certificate),
   };
 }

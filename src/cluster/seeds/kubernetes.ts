@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { formatAddress, parseIp } from '../../core/util/address.ts';
 import { DEFAULT_PORT } from '../input/resolve.ts';
 import { inTime } from './in-time.ts';
+import { checkIdentity } from './tls-identity.ts';
 
 /** The folder with the service account's credentials, which Kubernetes mounts into each pod. */
 const ACCOUNT_FOLDER = '/var/run/secrets/kubernetes.io/serviceaccount';
@@ -40,6 +41,9 @@ export async function kubernetesMembers(
     host,
     port,
     ca: account('ca.crt'),
+    // Like kubectl, trust an intermediate CA without its root.
+    allowPartialTrustChain: true,
+    checkServerIdentity: checkIdentity,
     // Read the token for each request, because Kubernetes writes a new one each hour.
     headers: { authorization: `Bearer ${account('token')}`, accept: 'application/json' },
     path: `/apis/discovery.k8s.io/v1/namespaces/${encodeURIComponent(namespace)}/endpointslices?labelSelector=${encodeURIComponent(`kubernetes.io/service-name=${service}`)}`,
