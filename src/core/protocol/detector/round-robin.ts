@@ -21,8 +21,8 @@ const SHED_PERIODS_MAX = 5;
 const IDLE_PROBE_PERIODS = 4;
 /** While this node is not idle, it also probes its predecessor on the ring, once in this many periods. */
 const PROOF_PERIODS = 8;
-/** We give up on the join list of a seed that has answered no ping for this long, ms. */
-const SEED_SILENT_MS = 11_000;
+/** We give up on the join list of a seed that has answered none of this many pings in a row. */
+const SEED_PINGS_MAX = 3;
 
 /**
  * SWIM's round-robin probing (protocol §11). Each protocol period starts the next probe, even if earlier ones are still
@@ -39,6 +39,7 @@ export class RoundRobin {
   #periods = 0;
   /** The unanswered ping to the seed whose join list we await. */
   #seedPing: Ping | undefined;
+  #seedPingsSent = 0;
   readonly #silence = new PacketSilence();
 
   constructor(parts: ProbeParts, readers: AckReaders, ring: Ring) {
@@ -107,13 +108,14 @@ export class RoundRobin {
    */
   #pingSeed(nowMs: number, slot: number): void {
     this.#seedPing ??= new Ping(this.#parts, slot, () => this.#endSeedPing());
-    if (nowMs - this.#seedPing.startMs < SEED_SILENT_MS) this.#seedPing.send(false);
+    if (this.#seedPingsSent++ < SEED_PINGS_MAX) this.#seedPing.send(false);
     else this.#parts.context.joinBurst.onGone(nowMs, slot);
   }
 
   #endSeedPing(): void {
     this.#seedPing?.close();
     this.#seedPing = undefined;
+    this.#seedPingsSent = 0;
   }
 
   /**
