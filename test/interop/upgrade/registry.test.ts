@@ -13,14 +13,21 @@ test('no instance vanishes while an old member joins new ones, and leaves again'
     seeds.push(cluster.self.address);
     return { cluster, web: await cluster.registry().register({ name: 'web', port: seeds.length }) };
   };
-  const listed = ({ cluster }) => cluster.registry().instances('web').map(({ member }) => member).sort().join('');
+  const listed = ({ cluster }) =>
+    cluster
+      .registry()
+      .instances('web')
+      .map(({ member }) => member)
+      .sort()
+      .join('');
   const allList = (members, names) => expect.poll(() => members.map(listed), PATIENT).toEqual(members.map(() => names));
   const [a, b] = [await start({ Cluster }, 'a'), await start({ Cluster }, 'b')];
   await allList([a, b], 'ab');
   expect(a.cluster.mapNames()).toEqual([]);
   const removed = [];
   void (async () => {
-    for await (const change of a.cluster.registry().watch('web')) removed.push(...change.removed.map(({ member }) => member));
+    for await (const change of a.cluster.registry().watch('web'))
+      removed.push(...change.removed.map(({ member }) => member));
   })();
 
   const old = await start(released, 'o');

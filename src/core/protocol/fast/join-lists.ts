@@ -119,7 +119,11 @@ export class JoinLists {
     this.#joinedMs = nowMs;
     const { joinBurst, members } = this.#context;
     this.#own.add(slot);
-    joinBurst.batch = { size: this.#own.size, slots: this.#own, slotsBefore: joinBurst.batch?.slotsBefore ?? members.slotsEnd };
+    joinBurst.batch = {
+      size: this.#own.size,
+      slots: this.#own,
+      slotsBefore: joinBurst.batch?.slotsBefore ?? members.slotsEnd,
+    };
     this.#plan(nowMs, Math.min(this.#quietMs, QUIET_MS_MAX));
     this.#latestMs = Math.min(this.#latestMs + JOIN_MS, this.#plannedMs + ROUND_MS_MAX);
     return true;
@@ -143,7 +147,8 @@ export class JoinLists {
   tick(nowMs: number): void {
     this.#isScheduled = false;
     const { members, scope, timers } = this.#context;
-    const busyMs = timers.isOverloaded && this.#own.size > 0 ? Math.min(BUSY_MEMBER_MS * members.count, ROUND_MS_MAX) : 0;
+    const busyMs =
+      timers.isOverloaded && this.#own.size > 0 ? Math.min(BUSY_MEMBER_MS * members.count, ROUND_MS_MAX) : 0;
     const atMs = Math.min(this.#dueMs, Math.max(this.#latestMs, this.#plannedMs + busyMs));
     if (nowMs < atMs || this.#running > 0) {
       this.#schedule(Math.max(nowMs + REPEAT_MS / 5, atMs));

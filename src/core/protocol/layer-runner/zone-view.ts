@@ -22,7 +22,11 @@ export function zoneViewOf(zones: ZoneScope, context: Context, refs: MemberRefs,
       return zones.own;
     },
     others: () => [...zones.others().keys()],
-    relays: (zone) => zones.relays(zone).filter(counts).map((slot) => refs.at(slot)),
+    relays: (zone) =>
+      zones
+        .relays(zone)
+        .filter(counts)
+        .map((slot) => refs.at(slot)),
     zoneOf: (member) => zones.zoneAt(refs.slotOf(member)),
     lost: new Set(),
     bytes: (zone) => stats.zoneBytes[zone] ?? { sent: 0, received: 0 },
