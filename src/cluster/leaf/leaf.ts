@@ -27,7 +27,7 @@ import {
 } from '../api/topics/topics.ts';
 import { aborted, stopped } from '../bridge/abort.ts';
 import { checkLeafMessage, type Delivery } from '../bridge/delivery.ts';
-import { systemClock } from '../bridge/system-clock.ts';
+import { systemClock, wallUs } from '../bridge/system-clock.ts';
 import type { Message } from '../events/events.ts';
 import { type LogLevel, type PartialLogger, warn } from '../events/logger.ts';
 import {
@@ -295,7 +295,7 @@ export class Leaf extends EventEmitter<LeafEventMap> implements AsyncDisposable 
     options: PublishOptions | undefined,
   ): Promise<void> {
     topicArgument(topic);
-    const bytes = messageArgument('publish', form === 'json' ? jsonText(data) : data);
+    const bytes = messageArgument('publish', form === 'json' ? jsonText(data, 'value', 'ERR_MESSAGE_TOO_LARGE') : data);
     const { self = true, confirm, signal } = publishOptions(options);
     if (this.#stopping) throw stopped();
     const sent = confirm ? this.#publisher.publishConfirmed(topic, bytes) : this.#publisher.publish(topic, bytes);
@@ -552,7 +552,7 @@ function envelopeOf({ keys, label }: LeafSettings): PacketEnvelope {
     verifyOutgoing: true,
     compression: true,
     skipInboundLabelCheck: false,
-    nonces: systemNonces(() => Date.now() * 1000),
+    nonces: systemNonces(wallUs),
   });
 }
 
