@@ -4,7 +4,7 @@ import { Headline } from './headline.tsx';
 import { onKey } from './keys.ts';
 import { isDark, toggleScheme } from './scheme.ts';
 import { wantsToken } from './state/agent.ts';
-import { follow, isStale } from './state/live.ts';
+import { follow, isLive, isStale } from './state/live.ts';
 import { type Picture, picture } from './state/picture.ts';
 import { formatRoute, VIEWS, type View } from './state/route.ts';
 import { route } from './state/shell.ts';
@@ -67,7 +67,7 @@ function Top({ known }: { readonly known: Picture | undefined }) {
         )}
         {known && (
           <span class="small">
-            {isStale.value ? (
+            {!isLive.value ? (
               <span class="warn">○ Not live</span>
             ) : (
               <>

@@ -42,8 +42,7 @@ export function TokenForm({ onDone }: { onDone(): void }) {
       class="blank"
       onSubmit={(event) => {
         event.preventDefault();
-        useToken(token.value);
-        onDone();
+        if (useToken(token.value)) onDone();
       }}
     >
       <h2>The agent asks for a token</h2>

@@ -2,6 +2,7 @@ import { useEffect } from 'preact/hooks';
 import type { StateLetter } from '../view/messages.ts';
 import { Glyph, SHAPE_OF } from './parts/glyph.tsx';
 import { Pulse } from './parts/pulse.tsx';
+import { wantsToken } from './state/agent.ts';
 import { headline } from './state/health.ts';
 import { isStale, silentMs, trouble } from './state/live.ts';
 import type { Counts } from './state/members.ts';
@@ -27,7 +28,8 @@ const STATES: readonly (readonly [StateLetter, 'alive' | 'suspected' | 'failed' 
  * every view.
  */
 export function Headline() {
-  const known = picture.value;
+  // Without a valid token, the page knows nothing about the present.
+  const known = wantsToken.value ? undefined : picture.value;
   const counts = known?.members.counts();
   const phrases =
     known && counts
@@ -53,8 +55,8 @@ export function Headline() {
         <div class="counts">
           {known && isStale.value && (
             <span class="soft">
-              {known.agent.name} does not answer this page{trouble.value && `: ${trouble.value}`}. Below is what it said
-              at {clock(known.at)}. Trying again.
+              {known.agent.name} does not answer this page{trouble.value && `: ${trouble.value.replace(/\.$/, '')}`}.
+              Below is what it said at {clock(known.at)}. Trying again.
             </span>
           )}
           {known && counts && !isStale.value && known.members.count > 1 && <CountList known={known} counts={counts} />}

@@ -29,12 +29,24 @@ export function onKey(event: KeyboardEvent): void {
       requestAnimationFrame(() => searchField()?.focus());
     }
   } else if (key === 'p' && view === 'events' && picture.value) toggleHold(picture.value);
-  else if (key === 'n' || key === 'N') {
+  else if (key === 'n' || key === 'N' || (view === 'members' && key.startsWith('Arrow'))) {
     const cells = document.querySelector<HTMLElement>('.cells');
+    // Elsewhere, as in a member's details, the arrow keys scroll.
+    if (target === cells || (key.startsWith('Arrow') && (target as Element).closest('aside'))) return;
+    if (!cells) walkTable(key);
     cells?.focus();
     cells?.dispatchEvent(new KeyboardEvent('keydown', { key }));
   } else return;
   event.preventDefault();
+}
+
+/** Moves the focus between the rows of the member table, as between the cells of the field. */
+function walkTable(key: string): void {
+  const links = [...document.querySelectorAll<HTMLElement>('a[data-state]')];
+  if (['N', 'ArrowUp', 'ArrowLeft'].includes(key)) links.reverse();
+  const next = links.indexOf(document.activeElement as HTMLElement) + 1;
+  const isDown = ({ dataset }: HTMLElement): boolean => !'ab'.includes(dataset['state'] ?? '');
+  (key.startsWith('Arrow') ? links[next] : (links.slice(next).find(isDown) ?? links.find(isDown)))?.focus();
 }
 
 function searchField(): HTMLInputElement | null {

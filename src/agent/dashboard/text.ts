@@ -50,6 +50,13 @@ export function size(bytes: number): string {
   return `${unit === 0 ? num(value) : short(value)} ${UNITS[unit]}`;
 }
 
+/** Cuts the middle out of a name that has more than `max` characters, because names often differ only at one end. */
+export function shortened(name: string, max: number): string {
+  const letters = [...name];
+  const half = Math.max(1, Math.floor((max - 1) / 2));
+  return letters.length <= max ? name : `${letters.slice(0, half).join('')}…${letters.slice(-half).join('')}`;
+}
+
 export function errorMessage(error: unknown): string {
   return error instanceof Error ? error.message : String(error);
 }

@@ -1,5 +1,5 @@
 import type { ComponentChildren } from 'preact';
-import { num } from '../text.ts';
+import { num, shortened } from '../text.ts';
 import { type Block, type FieldLayout, spotOf } from './layout.ts';
 
 const px = (length: number): string => `${length}px`;
@@ -31,13 +31,17 @@ export function Names({ layout, block, note }: NamesProps) {
             width: layout.isNarrow ? undefined : px(zoneWidth - 8),
           }}
         >
-          <b>{name}</b>
+          <b title={name}>{shortened(name, ((layout.isNarrow ? layout.width - 48 : zoneWidth) - 8) / 8)}</b>
           <span>{note?.(block) ?? num(zone ? count : ids.length)}</span>
         </div>
       )}
       {hasRows && (
-        <div class="zone service" style={{ top: px(middle - 8), left: px(zoneWidth), width: px(serviceWidth - 8) }}>
-          {service}
+        <div
+          class="zone service"
+          title={service}
+          style={{ top: px(middle - 8), left: px(zoneWidth), width: px(serviceWidth - 8) }}
+        >
+          {shortened(service, (serviceWidth - 8) / 7)}
         </div>
       )}
     </>

@@ -140,14 +140,14 @@ function isNamed({ zone, service }: Group): boolean {
 
 /**
  * Returns the widths of the two gutters, which are the margins that hold the zone names and the service names. The text
- * is not measured. Instead, each letter is assumed to take 8 pixels, which is enough for most names; wider names are
- * clipped.
+ * is not measured. Instead, each letter is assumed to take 8 pixels, which is enough for most names; longer names are
+ * shortened.
  */
 function guttersOf(groups: readonly Group[], hasRows: boolean): readonly [number, number] {
   const longest = (names: readonly string[]): number => Math.max(0, ...names.map(({ length }) => length));
   const space = (letters: number, most: number): number => (letters === 0 ? 0 : Math.min(most, 16 + 8 * letters));
   const zones = longest(groups.map(({ zone, service }) => zone || (hasRows ? '' : service)));
-  return [space(zones, 176), hasRows ? space(longest(groups.map(({ service }) => service)), 120) : 0];
+  return [space(zones, 176), hasRows ? space(longest(groups.map(({ service }) => service)), 216) : 0];
 }
 
 /** Upper left corner of a member's cell. */

@@ -71,7 +71,7 @@ export function Part<T>({ what, answer, children }: PartProps<T>) {
     <>
       {trouble && (
         <p class="warn">
-          {what} did not come: {trouble} Trying again in 5 s.
+          {what} did not come: {trouble.replace(/\.$/, '')}. Trying again in 5 s.
         </p>
       )}
       {value === undefined ? !trouble && <p class="soft">Reading …</p> : children(value)}

@@ -33,7 +33,7 @@ export function because(suspicion: Suspicion, now: number): string {
   if (outcome === 'waiting')
     return `${start}. ${name} is declared dead in ${span(timeLeft(suspicion, now))} unless it answers.`;
   if (outcome === 'answered') return `${start}, but ${name} answered ${after} later. It was never declared dead.`;
-  if (outcome === 'left') return `${start}. ${after} later it was known that ${name} had left on purpose.`;
+  if (outcome === 'left') return `${start}. ${after} later it was known that ${name} had left.`;
   if (suspicion.hasCrashed)
     return `The process of ${name} has crashed: ${end?.by || first} saw its connection close, and new ones were refused.`;
   return `${start}, so ${name} was suspected. It then had another ${after} to refute the suspicion, and did not.`;

@@ -15,7 +15,7 @@ export function Line({ shape, children, end, onClick }: LineProps) {
     <li>
       <button type="button" onClick={onClick}>
         <Glyph shape={shape} />
-        <span class="cut">{children}</span>
+        <span class="name">{children}</span>
         <span class="soft small">{end}</span>
       </button>
     </li>

@@ -41,7 +41,7 @@ const LONG_WORDS: Readonly<Record<LiveEventKind, string>> = {
   suspected: 'does not answer',
   answered: 'answered: it is alive after all',
   failed: 'failed',
-  left: 'left on purpose',
+  left: 'left',
   blocked: 'answers, but its event loop is blocked',
   unblocked: 'works again: its application runs',
   conflict: 'shares its name with another member',
@@ -58,7 +58,8 @@ const LONG_WORDS: Readonly<Record<LiveEventKind, string>> = {
 };
 
 /** Describes an event in words, without the name of the member that it is about. */
-export function describeEvent({ kind, text }: LiveEvent): string {
+export function describeEvent({ kind, text, isPruned }: LiveEvent): string {
+  if (isPruned) return 'was pruned after a failure';
   if (kind === 'log') return text ?? '';
   return text === undefined ? LONG_WORDS[kind] : `${LONG_WORDS[kind]}: ${text}`;
 }
@@ -70,7 +71,7 @@ export function describeMember(picture: Picture, id: number, now: number): strin
 }
 
 /** A member's state in words, without its round-trip time. */
-export function describeState({ members, agent }: Picture, id: number, now: number): string {
+export function describeState({ members, agent, events }: Picture, id: number, now: number): string {
   const since = age(now - (members.since[id] ?? now));
   switch (members.states[id]) {
     case 's':
@@ -78,7 +79,7 @@ export function describeState({ members, agent }: Picture, id: number, now: numb
     case 'f':
       return `failed ${since} ago`;
     case 'l':
-      return `left ${since} ago`;
+      return `${events.findLast((one) => one.id === id && one.kind === 'left')?.isPruned ? 'was pruned' : 'left'} ${since} ago`;
     case 'b':
       return 'answers, but its event loop is blocked';
     case '-':

@@ -22,10 +22,12 @@ export class AgentRefusal extends Error {
   }
 }
 
-/** Stores the token until the window is closed. */
-export function useToken(token: string): void {
-  sessionStorage.setItem(SAVED, token);
-  wantsToken.value = '';
+/** Stores the token until the window is closed. Returns false for text that a browser cannot send in a header. */
+export function useToken(token: string): boolean {
+  const [odd] = /[^ -~\xa0-\xff]/u.exec(token) ?? [];
+  if (odd === undefined) sessionStorage.setItem(SAVED, token.trim());
+  wantsToken.value = odd === undefined ? '' : `A token cannot contain the character ${odd}. Enter it again.`;
+  return odd === undefined;
 }
 
 /**
@@ -39,7 +41,7 @@ export async function ask<T>(path: string, init: RequestInit = {}): Promise<T> {
   if (response.ok) return (await response.json()) as T;
   const words = (await response.text()).trim().slice(0, 400) || `It answered ${response.status}.`;
   // Ask for a token only if the rejected one is still the saved one. The user may have entered a new one meanwhile.
-  if (response.status === 401 && token === sessionStorage.getItem(SAVED)) wantsToken.value = words;
+  if (response.status === 401 && token === sessionStorage.getItem(SAVED)) wantsToken.value ||= words;
   throw new AgentRefusal(response.status, words);
 }
 

@@ -1,6 +1,6 @@
 import { batch, computed, signal } from '@preact/signals';
 import type { Change } from '../../view/messages.ts';
-import { source } from './agent.ts';
+import { source, wantsToken } from './agent.ts';
 import { Follower, SILENCE_MS } from './follow.ts';
 import { Picture, picture } from './picture.ts';
 
@@ -10,6 +10,8 @@ let heardAt = Date.now();
 export const silentMs = signal(0);
 /** True when the page's data is stale. */
 export const isStale = computed(() => silentMs.value >= SILENCE_MS);
+/** True while the page shows what the agent says now. */
+export const isLive = computed(() => !isStale.value && !trouble.value && !wantsToken.value);
 /**
  * The time by the agent's clock, so that ages are right even if the browser's clock is wrong. It is updated once a
  * second.
@@ -20,6 +22,8 @@ export const trouble = signal('');
 
 /** The changes that are held back while a pointer is pressed, so that the element under it does not move away. */
 let held: Change[] | undefined;
+/** A press may never end for the page, as when it opens a context menu. So changes are held at most this long, ms. */
+const HELD_MS = 1000;
 
 function heard(at: number): void {
   heardAt = Date.now();
@@ -47,16 +51,16 @@ function release(): void {
 export function follow(): () => void {
   const follower = new Follower(source, {
     snapshot(snapshot) {
-      held = held && [];
+      held?.splice(0);
       batch(() => {
+        wantsToken.value = '';
         heard(snapshot.at);
         picture.value = new Picture(snapshot);
       });
     },
     change(change) {
-      if (!held) return show(change);
-      heardAt = Date.now();
-      held.push(change);
+      if (held) held.push(change);
+      else show(change);
     },
     failed(reason) {
       trouble.value = reason;
@@ -72,7 +76,10 @@ setInterval(() => {
   });
 }, 1000);
 addEventListener('pointerdown', () => {
-  held ??= [];
+  if (held) return;
+  const own: Change[] = [];
+  held = own;
+  setTimeout(() => held === own && release(), HELD_MS);
 });
 // Release in a timer, so that it happens after the click event, which follows pointerup.
 for (const end of ['pointerup', 'pointercancel']) addEventListener(end, () => setTimeout(release));

@@ -11,6 +11,7 @@ addEventListener('hashchange', () => {
 /** Opens something in a view. */
 export function go(view: View, item = ''): void {
   location.hash = formatRoute({ view, item });
+  route.value = { view, item };
 }
 
 /** The state filter. Only members in this state are highlighted; if it is undefined, all members are. */

@@ -16,7 +16,9 @@ interface ArrivalsProps {
  */
 export function Arrivals({ picture: { members }, wave, moment }: ArrivalsProps) {
   const classes = wave && classesAt(wave, moment);
-  const ids = orderMembers(members).groups.flatMap((group) => group.ids);
+  const ids = orderMembers(members)
+    .groups.flatMap((group) => group.ids)
+    .filter((id) => members.isUp(id) || members.states[id] === 's' || (wave?.after[id] ?? -1) >= 0);
   return (
     <table class="few">
       <thead>

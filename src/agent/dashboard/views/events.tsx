@@ -73,14 +73,14 @@ export function EventsView({ picture }: { readonly picture: Picture }) {
               <li key={`${event.at}${event.kind}${event.id}${event.text}`}>
                 <span class="soft">{clock(event.at)}</span>
                 <Glyph shape={event.kind} />
-                <span class="cut">
+                <span class="name">
                   {event.id >= 0 && (
                     <a class="link" href={formatRoute({ view: 'members', item: members.names[event.id] ?? '' })}>
                       {members.names[event.id]}
                     </a>
                   )}
                 </span>
-                <span class="soft">{describeEvent(event)}</span>
+                <span class="soft name">{describeEvent(event)}</span>
               </li>
             ))}
         </ul>

@@ -4,11 +4,13 @@ import type { Suspicion } from '../../view/messages.ts';
 import { useSpace } from '../field/space.ts';
 import { Part, useAnswer } from '../parts/answer.tsx';
 import { Glyph } from '../parts/glyph.tsx';
+import { Opened } from '../parts/opened.tsx';
 import { together } from '../parts/together.ts';
 import { nameGroup } from '../parts/words.ts';
 import { now } from '../state/live.ts';
 import { keyOf, type Picture } from '../state/picture.ts';
 import { go, route } from '../state/shell.ts';
+import { many } from '../text.ts';
 import { Timeline } from './timeline.tsx';
 
 const HOUR = 3_600_000;
@@ -47,11 +49,13 @@ function Timelines({ picture, old }: { readonly picture: Picture; readonly old: 
     ({ id, outcome }) => `${outcome} ${members.zones[id]}`,
   );
   const { item } = route.value;
-  const open =
-    all.filter(({ name }) => name === item).sort((a, b) => b.startedAt - a.startedAt)[0] ??
-    all.find((timeline) => keyOf(timeline) === first.value) ??
-    groups.find(([{ outcome }]) => outcome === 'failed')?.[0] ??
-    groups[0]?.[0];
+  // The item is the key of one suspicion, or the name of a member, which stands for its latest.
+  const open = item
+    ? (all.find((one) => keyOf(one) === item) ??
+      all.filter(({ name }) => name === item).sort((a, b) => b.startedAt - a.startedAt)[0])
+    : (all.find((one) => keyOf(one) === first.value) ??
+      groups.find(([{ outcome }]) => outcome === 'failed')?.[0] ??
+      groups[0]?.[0]);
   useEffect(() => {
     if (open) first.value = keyOf(open);
   });
@@ -76,18 +80,19 @@ function Timelines({ picture, old }: { readonly picture: Picture; readonly old: 
             </div>
             <ul>
               {groups.slice(0, ROWS_MAX).map((group) => (
-                <Row
-                  key={keyOf(group[0])}
-                  picture={picture}
-                  group={group}
-                  isOpen={open !== undefined && group.includes(open)}
-                />
+                <Row key={keyOf(group[0])} picture={picture} group={group} open={open} />
               ))}
             </ul>
+            {groups.length > ROWS_MAX && <p class="small soft">And {many(groups.length - ROWS_MAX, 'older row')}.</p>}
           </>
         )}
       </div>
-      <div ref={box}>{open && width && <Timeline picture={picture} timeline={open} all={all} width={width} />}</div>
+      <div ref={box}>
+        {open && width && <Timeline picture={picture} timeline={open} all={all} width={width} />}
+        {item && !open && (
+          <Opened item={item}>No suspicion of {item.replace(/ \d{13}\S*$/, '')} in the last hour</Opened>
+        )}
+      </div>
     </div>
   );
 }
@@ -95,17 +100,23 @@ function Timelines({ picture, old }: { readonly picture: Picture; readonly old: 
 interface RowProps {
   readonly picture: Picture;
   readonly group: readonly [Suspicion, ...Suspicion[]];
-  readonly isOpen: boolean;
+  readonly open: Suspicion | undefined;
 }
 
-function Row({ picture, group, isOpen }: RowProps) {
-  const [{ name, outcome, startedAt }] = group;
+function Row({ picture, group, open }: RowProps) {
+  const [{ outcome, startedAt }] = group;
+  const isOpen = open !== undefined && group.includes(open);
   const { shape, text } = OUTCOMES[outcome];
   return (
     <li>
-      <button type="button" class={`hour is-${outcome}`} aria-pressed={isOpen} onClick={() => go('failures', name)}>
+      <button
+        type="button"
+        class={`hour is-${outcome}`}
+        aria-pressed={isOpen}
+        onClick={() => go('failures', keyOf(group[0]))}
+      >
         <Glyph shape={shape} />
-        <span class="cut">
+        <span class="name">
           {nameGroup(
             picture.members,
             group.map((one) => one.id),
@@ -116,6 +127,21 @@ function Row({ picture, group, isOpen }: RowProps) {
         </span>
         <span class="small num">{text}</span>
       </button>
+      {isOpen && group.length > 1 && (
+        <div class="pick group">
+          {group.map((one) => (
+            <button
+              key={keyOf(one)}
+              type="button"
+              class="name"
+              aria-pressed={one === open}
+              onClick={() => go('failures', keyOf(one))}
+            >
+              {one.name}
+            </button>
+          ))}
+        </div>
+      )}
     </li>
   );
 }

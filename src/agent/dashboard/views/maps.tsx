@@ -3,6 +3,7 @@ import { useEffect } from 'preact/hooks';
 import type { MapEntries, MapEntry, MapSummary } from '../../view/messages.ts';
 import { Part, useAnswer } from '../parts/answer.tsx';
 import { Glyph } from '../parts/glyph.tsx';
+import { Opened } from '../parts/opened.tsx';
 import { ask } from '../state/agent.ts';
 import { now } from '../state/live.ts';
 import type { Picture } from '../state/picture.ts';
@@ -107,7 +108,7 @@ function Maps({ maps, others, fetch }: MapsProps) {
   const open = maps.find(({ name }) => name === route.value.item) ?? usual;
   return (
     <>
-      <table>
+      <table class="stack">
         <thead>
           <tr>
             <th>Map</th>
@@ -120,7 +121,7 @@ function Maps({ maps, others, fetch }: MapsProps) {
         <tbody>
           {rows.map(({ name, map }) => (
             <tr key={name} aria-selected={name === open?.name}>
-              <td>
+              <td class="name">
                 {map ? (
                   <a class="link" href={formatRoute({ view: 'data', item: name })}>
                     <b>{name}</b>
@@ -137,7 +138,9 @@ function Maps({ maps, others, fetch }: MapsProps) {
               <td class="num wide">
                 {map && (map.lastChangeAt > 0 ? `${age(now.value - map.lastChangeAt)} ago` : 'not known')}
               </td>
-              <td>{map ? <Copies {...map} /> : <span class="soft">at other members; open to copy it</span>}</td>
+              <td class="whole">
+                {map ? <Copies {...map} /> : <span class="soft">at other members; open to copy it</span>}
+              </td>
             </tr>
           ))}
         </tbody>
@@ -159,27 +162,36 @@ function Copies({ compared, same }: Pick<MapSummary, 'compared' | 'same'>) {
 /** The contents of a map, a hundred keys at a time. */
 function Entries({ map }: { readonly map: MapSummary }) {
   const prefix = useSignal('');
+  const pages = useSignal(1);
   const entries = useSignal<readonly MapEntry[]>([]);
   const isMore = useSignal(false);
   const trouble = useSignal('');
-  const load = async (after: string): Promise<void> => {
-    const query = new URLSearchParams({ prefix: prefix.value, after });
-    try {
-      const next = await ask<MapEntries>(`maps/${encodeURIComponent(map.name)}?${query}`);
-      entries.value = after === '' ? next.entries : [...entries.value, ...next.entries];
-      isMore.value = next.isMore;
-      trouble.value = '';
-    } catch (error) {
-      trouble.value = errorMessage(error);
-    }
-  };
   useEffect(() => {
-    void load('');
-  }, [prefix.value, map.lastChangeAt, map.keys]);
+    let isOver = false;
+    const load = async (): Promise<void> => {
+      const all: MapEntry[] = [];
+      let hasMore = true;
+      for (let page = 0; page < pages.value && hasMore; page++) {
+        const next = await ask<MapEntries>(
+          entriesPath(map.name, { prefix: prefix.value, after: all.at(-1)?.key ?? '' }),
+        );
+        if (isOver) return;
+        all.push(...next.entries);
+        hasMore = next.isMore;
+      }
+      [entries.value, isMore.value, trouble.value] = [all, hasMore, ''];
+    };
+    load().catch((error: unknown) => {
+      if (!isOver) trouble.value = errorMessage(error);
+    });
+    return () => {
+      isOver = true;
+    };
+  }, [prefix.value, pages.value, map.lastChangeAt, map.keys]);
   return (
     <section class="entries">
       <div class="bar">
-        <h2 class="name">{map.name}</h2>
+        <Opened item={route.value.item}>{map.name}</Opened>
         <input
           class="search"
           type="search"
@@ -188,6 +200,7 @@ function Entries({ map }: { readonly map: MapSummary }) {
           value={prefix.value}
           onInput={({ currentTarget }) => {
             prefix.value = currentTarget.value;
+            pages.value = 1;
           }}
         />
       </div>
@@ -196,7 +209,7 @@ function Entries({ map }: { readonly map: MapSummary }) {
         <p class="soft">{prefix.value ? 'No key has this prefix.' : 'The map is empty.'}</p>
       )}
       {entries.value.length > 0 && (
-        <table>
+        <table class="stack values">
           <thead>
             <tr>
               <th>Key</th>
@@ -206,26 +219,69 @@ function Entries({ map }: { readonly map: MapSummary }) {
             </tr>
           </thead>
           <tbody>
-            {entries.value.map(({ key, text, bytes, by, at }) => (
-              <tr key={key}>
-                <td class="name">{key}</td>
-                <td>{text === undefined ? <span class="soft">{size(bytes)} of data</span> : <code>{text}</code>}</td>
-                <td class="wide">
-                  <a class="link" href={formatRoute({ view: 'members', item: by })}>
-                    {by}
+            {entries.value.map((entry) => (
+              <tr key={entry.key}>
+                <td class="name">{entry.key}</td>
+                <td class="whole">
+                  <Value map={map.name} entry={entry} />
+                </td>
+                <td class="wide name">
+                  <a class="link" href={formatRoute({ view: 'members', item: entry.by })}>
+                    {entry.by}
                   </a>
                 </td>
-                <td class="num">{age(now.value - at)}</td>
+                <td class="num">{age(now.value - entry.at)}</td>
               </tr>
             ))}
           </tbody>
         </table>
       )}
       {isMore.value && (
-        <button type="button" class="link" onClick={() => load(entries.value.at(-1)?.key ?? '')}>
+        <button type="button" class="link" onClick={() => pages.value++}>
           Show more
         </button>
       )}
     </section>
+  );
+}
+
+function entriesPath(map: string, query: Record<string, string>): string {
+  return `maps/${encodeURIComponent(map)}?${new URLSearchParams(query)}`;
+}
+
+/** A value, or its beginning with a button that shows all of it. */
+function Value({ map, entry }: { readonly map: string; readonly entry: MapEntry }) {
+  const isWhole = useSignal(false);
+  const { text, bytes, isCut } = entry;
+  if (text === undefined) return <span class="soft">{size(bytes)} of data</span>;
+  if (!isCut) return <pre>{text}</pre>;
+  return (
+    <>
+      {isWhole.value ? <WholeValue map={map} entry={entry} /> : <pre>{text}…</pre>}
+      <button
+        type="button"
+        class="soft link"
+        onClick={() => {
+          isWhole.value = !isWhole.value;
+        }}
+      >
+        {isWhole.value ? 'Show less' : `Show all ${size(bytes)}`}
+      </button>
+    </>
+  );
+}
+
+function WholeValue({ map, entry: { key, at } }: { readonly map: string; readonly entry: MapEntry }) {
+  const whole = useAnswer<MapEntries>(entriesPath(map, { key }), () => 0, at);
+  return (
+    <Part what="The value" answer={whole}>
+      {({ entries: [one] }) =>
+        one?.text === undefined ? (
+          <p class="soft">{one ? 'The rest is not text.' : 'It was deleted.'}</p>
+        ) : (
+          <pre>{one.text}</pre>
+        )
+      }
+    </Part>
   );
 }

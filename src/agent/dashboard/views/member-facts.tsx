@@ -4,9 +4,10 @@ import { holdingsOf, type ShardsSummary } from '../../view/shard-words.ts';
 import { Part, useAnswer } from '../parts/answer.tsx';
 import { because } from '../parts/because.ts';
 import { Glyph, SHAPE_OF } from '../parts/glyph.tsx';
+import { Opened } from '../parts/opened.tsx';
 import { describeEvent, describeState } from '../parts/words.ts';
 import { now } from '../state/live.ts';
-import type { Picture } from '../state/picture.ts';
+import { keyOf, type Picture } from '../state/picture.ts';
 import { go } from '../state/shell.ts';
 import { clock, short } from '../text.ts';
 import { Warnings } from './programs.tsx';
@@ -33,7 +34,7 @@ export function MemberFacts({ picture, id }: { readonly picture: Picture; readon
     <>
       <section>
         <div class="bar">
-          <h2 class="name">{name}</h2>
+          <Opened item={name}>{name}</Opened>
           <button type="button" class="soft push" onClick={() => go('members')}>
             Close
           </button>
@@ -47,7 +48,7 @@ export function MemberFacts({ picture, id }: { readonly picture: Picture; readon
           <h2>{OUTCOME_TEXTS[suspicion.outcome]}</h2>
           <p>{because(suspicion, now.value)}</p>
           <p>
-            <button type="button" class="link" onClick={() => go('failures', name)}>
+            <button type="button" class="link" onClick={() => go('failures', keyOf(suspicion))}>
               See the timeline
             </button>
           </p>
@@ -69,23 +70,26 @@ export function MemberFacts({ picture, id }: { readonly picture: Picture; readon
               )}
               <dt>Incarnation</dt>
               <dd>{incarnation}</dd>
-              {Object.entries(tags).map(([key, value]) => (
-                <>
-                  <dt class="cut">{key}</dt>
-                  <dd>{value}</dd>
-                </>
-              ))}
+              {Object.entries(tags)
+                .filter(([key]) => key !== 'started' || !members.zones[id])
+                .map(([key, value]) => (
+                  <>
+                    <dt>{key}</dt>
+                    <dd>{value}</dd>
+                  </>
+                ))}
               {services.map((service) => (
                 <>
-                  <dt class="cut">{service.service}</dt>
+                  <dt>{service.service}</dt>
                   <dd>
-                    port {service.port}, {service.status}
+                    {service.port > 0 && `port ${service.port}, `}
+                    {service.status}
                   </dd>
                 </>
               ))}
               {holdingsOf(shards.value ?? [], name).map(([of, text]) => (
                 <>
-                  <dt class="cut">{of}</dt>
+                  <dt>{of}</dt>
                   <dd>{text}</dd>
                 </>
               ))}

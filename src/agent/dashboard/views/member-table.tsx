@@ -1,5 +1,6 @@
 import { useRef } from 'preact/hooks';
 import { orderMembers } from '../field/order.ts';
+import { useSpace } from '../field/space.ts';
 import { Glyph, SHAPE_OF } from '../parts/glyph.tsx';
 import { useRowsInWindow } from '../parts/rows.ts';
 import { StatusTimeline, statusHistoryOf, timelineSpan } from '../parts/status-timeline.tsx';
@@ -11,7 +12,10 @@ import { age, short } from '../text.ts';
 
 /** Up to this many members, the table has room for descriptions and for each member's last hour. */
 export const FEW = 40;
-const ROW_HEIGHT = 36;
+/** A line of a name, the space around a row's lines, and a generous width of a letter, px. */
+const [LINE, PADDING, LETTER] = [20, 17, 9];
+/** The share of the table's width that names get (see style.css). */
+const NAME_SHARE = 0.44;
 /**
  * If the agent discovers a member this soon after the agent's start, the member is assumed to be older than the agent,
  * ms.
@@ -25,7 +29,13 @@ interface TableProps {
 }
 
 /** All members as rows, in the order of the field. Only the rows in the window are on the page. */
-export function MemberTable({ picture, isWanted }: TableProps) {
+export function MemberTable(props: TableProps) {
+  const box = useRef<HTMLDivElement>(null);
+  const width = useSpace(box)?.width;
+  return <div ref={box}>{width && <Rows {...props} width={width} />}</div>;
+}
+
+function Rows({ picture, isWanted, width }: TableProps & { readonly width: number }) {
   const { members } = picture;
   const body = useRef<HTMLTableSectionElement>(null);
   const isFew = members.count <= FEW;
@@ -34,12 +44,15 @@ export function MemberTable({ picture, isWanted }: TableProps) {
   const all = orderMembers(members)
     .groups.flatMap(({ ids }) => ids)
     .filter((id) => members.states[id] !== '-' && (isWanted?.(id) ?? true));
-  const [from, to] = useRowsInWindow(body, all.length, ROW_HEIGHT);
+  // All rows have the height that the longest name needs.
+  const longest = all.reduce((most, id) => Math.max(most, members.names[id]?.length ?? 0), 1);
+  const height = PADDING + LINE * Math.ceil(longest / Math.floor((width * NAME_SHARE - 24) / LETTER));
+  const [from, to] = useRowsInWindow(body, all.length, height);
   const rows = isFew ? all : all.slice(from, to);
-  const space = (count: number) => !isFew && count > 0 && <tr style={{ height: `${count * ROW_HEIGHT}px` }} />;
+  const space = (count: number) => !isFew && count > 0 && <tr style={{ height: `${count * height}px` }} />;
   if (all.length === 0) return <p class="soft">No member matches.</p>;
   return (
-    <table class={isFew ? 'few' : 'rows'} aria-rowcount={all.length + 1}>
+    <table class={isFew ? 'few' : 'rows'} aria-rowcount={all.length + 1} style={{ '--row': `${height}px` }}>
       <thead>
         <tr>
           <th>Member</th>
@@ -50,7 +63,7 @@ export function MemberTable({ picture, isWanted }: TableProps) {
               <span>{age(timelineSpan(picture.agent.startedAt, now.value))} ago</span> <span>now</span>
             </th>
           ) : (
-            <th class="wide">Address</th>
+            <th class="wider">Address</th>
           )}
           {isMixed && <th class="wide num">Runs</th>}
         </tr>
@@ -87,14 +100,14 @@ function Row({ picture, id, index, isFew, isMixed }: RowProps) {
   return (
     <tr aria-rowindex={index}>
       <td>
-        <a class="link" title={name} href={formatRoute({ view: 'members', item: name })}>
+        <a class="link" data-state={state} href={formatRoute({ view: 'members', item: name })}>
           {name}
         </a>
         {isFew && <div class="small soft">{members.addresses[id]}</div>}
       </td>
-      <td class="cut">
+      <td class="status">
         <Glyph shape={SHAPE_OF[state]} /> {STATE_WORDS[state]}{' '}
-        <span class={isFew ? 'small soft below' : 'soft wide'}>
+        <span class={isFew ? 'small soft below' : 'soft wider'}>
           for {isAtLeast && 'at least '}
           {age(now.value - since)}
         </span>
@@ -117,7 +130,7 @@ function Row({ picture, id, index, isFew, isMixed }: RowProps) {
           />
         </td>
       ) : (
-        <td class="wide">{members.addresses[id]}</td>
+        <td class="wider cut">{members.addresses[id]}</td>
       )}
       {isMixed && <td class="wide num">{members.versions[id]}</td>}
     </tr>

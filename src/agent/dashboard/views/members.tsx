@@ -46,14 +46,25 @@ export function MembersView({ picture }: { readonly picture: Picture }) {
   return (
     <div class="cols">
       <div>
-        {!isFew && <Bar members={members} />}
+        {isFew ? (
+          <div class="bar">
+            <Search />
+          </div>
+        ) : (
+          <Bar members={members} />
+        )}
         {isFew || colour.value === 'table' ? (
           <MemberTable picture={picture} isWanted={wanted(members)} />
         ) : (
           <Cells picture={picture} how={colour.value} chosen={chosen} />
         )}
       </div>
-      <aside>
+      <aside class={chosen >= 0 ? 'details' : undefined}>
+        {chosen < 0 && route.value.item && (
+          <p class="warn name">
+            {picture.agent.name} does not know {route.value.item}.
+          </p>
+        )}
         {chosen >= 0 ? (
           <MemberFacts picture={picture} id={chosen} />
         ) : (
@@ -88,7 +99,7 @@ function Bar({ members }: { readonly members: Members }) {
           colour.value = next;
         }}
       />
-      {(how === 'state' || how === 'table' || search.value !== '') && <Search />}
+      <Search />
       <div class="legend">
         {how === 'state' && <span class="hint">One square is one member. Each keeps its place.</span>}
         {shades.map(({ colour: name, text, count }) => (

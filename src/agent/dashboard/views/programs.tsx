@@ -58,7 +58,7 @@ function Topics({ summary }: { readonly summary: ProgramsSummary }) {
           <tbody>
             {topics.map(({ topic, perSecond, subscribers, sent, gaps }) => (
               <tr key={topic}>
-                <td class="cut" title={topic}>
+                <td class="name">
                   <b>{topic}</b>
                 </td>
                 <td class="num">{rateText(perSecond)}</td>
@@ -119,7 +119,7 @@ function Members({ summary: { members, silent } }: { readonly summary: ProgramsS
 
 function Name({ name }: { readonly name: string }) {
   return (
-    <td class="cut">
+    <td class="name">
       <a class="link" href={formatRoute({ view: 'members', item: name })}>
         <b>{name}</b>
       </a>

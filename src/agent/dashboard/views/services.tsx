@@ -2,6 +2,7 @@ import { useSignal } from '@preact/signals';
 import type { CheckOutput, ServiceDetails, ServiceInstance, ServiceSummary } from '../../view/messages.ts';
 import { Part, useAnswer } from '../parts/answer.tsx';
 import { Glyph, type Shape } from '../parts/glyph.tsx';
+import { Opened } from '../parts/opened.tsx';
 import { segmentsOf } from '../parts/segments.ts';
 import type { Picture } from '../state/picture.ts';
 import { formatRoute } from '../state/route.ts';
@@ -21,7 +22,7 @@ const COLOURS = { failed: 'failed', critical: 'failed', draining: 'left', warnin
 
 export function ServicesView({ picture }: { readonly picture: Picture }) {
   // Fetch again whenever the list of down services changes, so that the table matches the headline at once.
-  const down = JSON.stringify(picture.summary.downServices);
+  const down = JSON.stringify([picture.summary.downServices, picture.summary.degradedServices]);
   const services = useAnswer<readonly ServiceSummary[]>('services', () => 5000, down);
   const open = services.value?.find(({ name }) => name === route.value.item);
   return (
@@ -48,14 +49,14 @@ function Instances({ service: { name, instances, passing } }: { readonly service
   return (
     <section class="entries">
       <div class="bar">
-        <h2 class="name">Instances of {name}</h2>
+        <Opened item={name}>Instances of {name}</Opened>
         <button type="button" class="soft push" onClick={() => go('services')}>
           Close
         </button>
       </div>
       <Part what="The list of instances" answer={details}>
         {({ instances: all }) => (
-          <table>
+          <table class="stack">
             <thead>
               <tr>
                 <th>Instance</th>
@@ -66,11 +67,11 @@ function Instances({ service: { name, instances, passing } }: { readonly service
             <tbody>
               {all.slice(0, LISTED_MAX).map((instance) => (
                 <tr key={instance.id}>
-                  <td>
+                  <td class="whole name">
                     <Instance instance={instance} />
                   </td>
-                  <td>{instance.address}</td>
-                  <td class="wide">{instance.tags.join(', ')}</td>
+                  <td class="name">{instance.address}</td>
+                  <td class="wide name">{instance.tags.join(', ')}</td>
                 </tr>
               ))}
             </tbody>
@@ -105,7 +106,7 @@ function Empty() {
 function Table({ services }: { readonly services: readonly ServiceSummary[] }) {
   const hasZones = services.some(({ zones }) => zones.length > 0);
   return (
-    <table>
+    <table class="stack services">
       <thead>
         <tr>
           <th>Service</th>
@@ -138,7 +139,7 @@ function Row({ service, hasZones }: RowProps) {
   const failing = instances - passing;
   return (
     <tr aria-selected={name === route.value.item}>
-      <td>
+      <td class="name">
         <a class="link" href={formatRoute({ view: 'services', item: name })}>
           <b class={isDown ? 'bad' : undefined}>{name}</b>
         </a>
@@ -154,7 +155,7 @@ function Row({ service, hasZones }: RowProps) {
           ))}
         </svg>
       </td>
-      <td>
+      <td class={failing === 0 ? 'wide' : 'whole name'}>
         {failing === 0 && <span class="soft">none</span>}
         {shown.map((instance) => (
           <Instance key={instance.id} instance={instance} />
@@ -178,9 +179,12 @@ function Row({ service, hasZones }: RowProps) {
 }
 
 /** One instance's row. When the row is opened, the check's output is requested from the instance's member. */
-function Instance({ instance: { id, member, port, status } }: { readonly instance: ServiceInstance }) {
+function Instance({ instance: { id, service, member, port, status } }: { readonly instance: ServiceInstance }) {
   const isOpen = useSignal(false);
   const [shape, words] = STATUS[status];
+  const hasReason = status !== 'passing' && status !== 'failed';
+  // An agent's instance has an id of its own, which is all that tells instances without a port apart.
+  const ownId = id.slice(`${member}/${service}:${port}/`.length);
   return (
     <div>
       <Glyph shape={shape} />{' '}
@@ -188,9 +192,9 @@ function Instance({ instance: { id, member, port, status } }: { readonly instanc
         {member}
       </a>
       <span class="soft">
-        :{port} {words}
+        {port > 0 ? `:${port}` : ownId && ` (${ownId})`} {words}
       </span>{' '}
-      {status !== 'passing' && status !== 'failed' && (
+      {hasReason && (
         <button
           type="button"
           class="soft link"
@@ -202,7 +206,7 @@ function Instance({ instance: { id, member, port, status } }: { readonly instanc
           why?
         </button>
       )}
-      {isOpen.value && status !== 'failed' && <Output id={id} member={member} />}
+      {isOpen.value && hasReason && <Output key={status} id={id} member={member} />}
     </div>
   );
 }

@@ -69,7 +69,7 @@ function Hosts({ shards }: { readonly shards: ShardsSummary }) {
         <tbody>
           {shards.hosts.map((host) => (
             <tr key={host.name}>
-              <td class="cut">
+              <td class="name">
                 <a class="link" href={formatRoute({ view: 'members', item: host.name })}>
                   <b>{host.name}</b>
                 </a>

@@ -32,6 +32,18 @@ export function WorthALook({ picture }: { readonly picture: Picture }) {
       </Line>,
     );
   }
+  for (const name of summary.degradedServices?.names ?? []) {
+    lines.push(
+      <Line
+        key={`service ${name}`}
+        shape="warning"
+        end={<span class="warn">not all pass</span>}
+        onClick={() => go('services', name)}
+      >
+        {name}
+      </Line>,
+    );
+  }
   for (const text of summary.shardProblems?.texts ?? []) {
     const shape = summary.shardProblems?.arePast ? 'blocked' : 'critical';
     lines.push(
@@ -92,7 +104,7 @@ export function WorthALook({ picture }: { readonly picture: Picture }) {
       {lines.length > 0 ? (
         <ul class="look">{lines.slice(0, LINES_MAX)}</ul>
       ) : (
-        <p class="soft">Nothing. All members answer.</p>
+        <p class="soft">{summary.isJoining ? 'Not known yet.' : 'Nothing. All members answer.'}</p>
       )}
       {lines.length > LINES_MAX && (
         <p class="small soft">And {many(lines.length - LINES_MAX, 'more cause')}. Choose a state above to see all.</p>
@@ -113,7 +125,7 @@ export function Latest({ picture }: { readonly picture: Picture }) {
   const groups = together(
     ofMembers,
     ({ at }) => at,
-    ({ kind, id }) => `${kind} ${members.zones[id]}`,
+    ({ kind, id, isPruned }) => `${kind} ${isPruned} ${members.zones[id]}`,
   );
   return (
     <section>
@@ -121,7 +133,7 @@ export function Latest({ picture }: { readonly picture: Picture }) {
       {groups.length === 0 && <p class="soft">Nothing has happened since {picture.agent.name} started.</p>}
       <ul class="look">
         {groups.slice(0, LATEST_MAX).map((group) => {
-          const [{ at, kind, id }] = group;
+          const [{ at, kind, id, isPruned }] = group;
           return (
             <Line
               key={`${kind}${id}${at}`}
@@ -133,7 +145,7 @@ export function Latest({ picture }: { readonly picture: Picture }) {
                 members,
                 group.map((event) => event.id),
               )}{' '}
-              <span class="soft">{SHORT_WORDS[kind]}</span>
+              <span class="soft">{isPruned ? 'pruned' : SHORT_WORDS[kind]}</span>
             </Line>
           );
         })}

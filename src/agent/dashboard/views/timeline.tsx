@@ -1,10 +1,12 @@
 import type { Suspicion, SuspicionStep } from '../../view/messages.ts';
 import { RETRY_MS, useAnswer } from '../parts/answer.tsx';
 import { because, reporter } from '../parts/because.ts';
+import { Opened } from '../parts/opened.tsx';
 import { ticks } from '../parts/scale.ts';
 import { now } from '../state/live.ts';
 import type { Picture } from '../state/picture.ts';
-import { many, span } from '../text.ts';
+import { route } from '../state/shell.ts';
+import { many, shortened, span } from '../text.ts';
 
 /** Failures in one zone that are this close in time probably have a common cause, ms. */
 const TOGETHER_MS = 5000;
@@ -15,7 +17,7 @@ const TOGETHER_MS = 5000;
 const SAME_MS = 60_000;
 /** The height of the chart of the time left, and the height of one member's lane. */
 const HIGH = 120;
-const LANE = 28;
+const LANE = 36;
 const OBSERVERS_MAX = 8;
 /** Shorter timelines, as with the fast profile, are shown in milliseconds. */
 const FAST_MS = 2000;
@@ -35,7 +37,10 @@ interface TimelineProps {
  */
 export function Timeline({ asked = [], ...props }: TimelineProps) {
   const by = reporter(props.timeline);
-  if (by !== undefined && !asked.includes(by)) return <Hearsay {...props} asked={[...asked, by]} by={by} />;
+  // Other members report only their latest suspicion, which does not explain an earlier one.
+  const { name, startedAt } = props.timeline;
+  const isLatest = !props.all.some((one) => one.name === name && one.startedAt > startedAt);
+  if (by !== undefined && isLatest && !asked.includes(by)) return <Hearsay {...props} asked={[...asked, by]} by={by} />;
   return (
     <>
       <TimelineText {...props} />
@@ -84,7 +89,7 @@ function TimelineText({ picture, timeline, all, width }: TimelineProps) {
   }[outcome];
   return (
     <>
-      <h2 class="name">{title}</h2>
+      <Opened item={route.value.item}>{title}</Opened>
       <p class="reason">
         {because(timeline, now.value)}
         {outcome === 'failed' && others.size > 0 && (
@@ -170,7 +175,7 @@ function Step({ step, isHearsay }: { readonly step: SuspicionStep; readonly isHe
         </>
       );
     case 'left':
-      return <b>It had left on purpose.</b>;
+      return <b>It had left.</b>;
     default:
       return (
         <>
@@ -197,7 +202,7 @@ function TimeLeft({ timeline, width }: { readonly timeline: Suspicion; readonly 
   const before = shown * 0.06;
   const x = (ms: number): number => Math.round(gutter + ((ms + before) / (shown + before)) * (width - gutter - 8));
   const y = (leftMs: number): number => Math.round(14 + HIGH * (1 - leftMs / longestMs));
-  const lane = (i: number): number => HIGH + 48 + i * LANE;
+  const lane = (i: number): number => HIGH + 56 + i * LANE;
   const seen = steps.filter(({ kind }) => kind === 'unanswered' || kind === 'suspected' || kind === 'confirmed');
   const observers = seen.slice(0, OBSERVERS_MAX);
   const corners = seen.flatMap(({ afterMs, leftMs }, i) => {
@@ -232,16 +237,16 @@ function TimeLeft({ timeline, width }: { readonly timeline: Suspicion; readonly 
           {span(leftMs)}
         </text>
       ))}
-      <text y={lane(0) + 4} class="ink">
-        {name}
+      <text y={lane(0) - 11} class="ink">
+        {shortened(name, width / 7.5)}
       </text>
       <path d={`M${gutter} ${lane(0)}H${x(end)}`} class="was-silent" />
       {outcome === 'failed' && <path d={`M${x(end) - 5} ${lane(0) - 5}l10 10m0-10l-10 10`} class="mark-failed" />}
       {outcome === 'answered' && <path d={`M${x(end)} ${lane(0)}H${width - 8}`} class="was-alive" />}
       {observers.map(({ by, afterMs }, i) => (
         <g key={`${by}${afterMs}`}>
-          <text y={lane(i + 1) + 4} class="ink">
-            {by}
+          <text y={lane(i + 1) - 11} class="ink">
+            {shortened(by, width / 7.5)}
           </text>
           <circle cx={x(afterMs)} cy={lane(i + 1)} r="4" class="no-answer" />
           <text x={x(afterMs) + 12} y={lane(i + 1) + 4}>

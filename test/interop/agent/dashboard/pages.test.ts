@@ -204,6 +204,9 @@ describe('the dashboard in Chromium, with a synthetic cluster', SLOW_BROWSER, ()
     const page = await open(3, 'events');
     const first = page.locator('.stream a').first();
     await first.hover();
+    // Changes are held for a second only, which a busy machine may need for this test.
+    await page.clock.install({ time: 0 });
+    await page.clock.pauseAt(3_600_000);
     await page.mouse.down();
     const count = await page.locator('.stream li').count();
     const name = (await first.textContent()) ?? '';
@@ -214,6 +217,7 @@ describe('the dashboard in Chromium, with a synthetic cluster', SLOW_BROWSER, ()
     await page.evaluate(() => fetch('v1/hearsay/maps').then((response) => response.text()));
     expect(await page.locator('.stream li').count()).toBe(count);
     await page.mouse.up();
+    await page.clock.resume();
     await page.getByRole('heading', { name }).waitFor();
   });
 
