@@ -1,7 +1,1 @@
-import { quantile } from '../src/lab/bench/quantile.ts';
-
-export { quantile };
-
-export function median(values: readonly number[]): number {
-  return quantile(values, 0.5);
-}
+export { median, quantile } from '../src/lab/bench/quantile.ts';

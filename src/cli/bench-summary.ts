@@ -1,5 +1,5 @@
 import type { CaseResult } from '../lab/bench/harness.ts';
-import { quantile } from '../lab/bench/quantile.ts';
+import { median } from '../lab/bench/quantile.ts';
 import { KILLED_SHARE, type LoadRound } from '../lab/loadtest/compare.ts';
 import { alignedRows } from './output/table.ts';
 import { many } from './output/terminal.ts';
@@ -18,7 +18,7 @@ export const MEANING = 'Speedup is the time of TypeScript divided by that of the
 
 function speedupOf(name: string, ratios: number[], basis: string): Speedup[] {
   if (ratios.length === 0) return [];
-  return [{ name, median: quantile(ratios, 0.5), low: Math.min(...ratios), high: Math.max(...ratios), basis }];
+  return [{ name, median: median(ratios), low: Math.min(...ratios), high: Math.max(...ratios), basis }];
 }
 
 /** One row for each suite of kernels, and one for each figure of the load test. */
@@ -30,7 +30,7 @@ export function summarize(results: readonly CaseResult[], rounds: readonly LoadR
   const load = (what: string, figure: 'idleCpuMs' | 'failureCpuMs' | 'detectionMs'): Speedup[] => {
     const of = (name: string): number[] => rounds.flatMap((one) => (one.backend === name ? one[figure] : []));
     const [native, js] = [of('native'), of('js')];
-    const ms = (values: number[]): string => `${Math.round(quantile(values, 0.5)).toLocaleString('en-US')} ms`;
+    const ms = (values: number[]): string => `${Math.round(median(values)).toLocaleString('en-US')} ms`;
     const ratios = native.map((value, i) => (js[i] as number) / value);
     return speedupOf(
       `${many(nodes, 'node')}, ${what}`,

@@ -72,3 +72,8 @@ test('the load test names its backend', async () => {
   await program.until(/backend TypeScript: asked for by/);
   program.signal('SIGKILL');
 });
+
+test('the median of an even number of cases lies between the middle two', () => {
+  const results = [1, 3.2, 3.7, 9].map((median) => ({ suite: 'codec', ratio: { median } }));
+  expect(summarize(results, [], 10)[0].median).toBeCloseTo(3.45);
+});

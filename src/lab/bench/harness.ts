@@ -8,7 +8,7 @@ import { Bench } from 'tinybench';
 import { type Backend, chooseBackend } from '../../core/kernels/backend.ts';
 import type { BackendName } from '../../core/kernels/contract.ts';
 import { hasNativeClass } from '../../core/kernels/native.ts';
-import { quantile } from './quantile.ts';
+import { median, quantile } from './quantile.ts';
 
 export interface Timed {
   /** Called before each run. Its time does not count. */
@@ -113,7 +113,7 @@ export function measure(
   const outer = ratios.length < 9 ? 0 : 1;
   const low = ratios[outer] as number;
   const high = ratios[ratios.length - 1 - outer] as number;
-  const ratio = { median: quantile(ratios, 0.5), low, high };
+  const ratio = { median: median(ratios), low, high };
   return { ...result, ratio };
 }
 
