@@ -68,6 +68,7 @@ export class Agent implements AgentContext {
   readonly #first: FirstMembers;
   readonly #former: FormerMembers;
   #server: HttpServer | undefined;
+  #view: View | undefined;
   /** Path of the unix socket. */
   #socket: string | undefined;
   #leaving: Promise<void> | undefined;
@@ -158,6 +159,7 @@ export class Agent implements AgentContext {
     const socket = await this.#prepareSocket();
     const clock = systemClock(true);
     const view = new View(this, clock);
+    this.#view = view;
     this.shards.watch();
     this.#server = await listen({
       ...http,
@@ -256,7 +258,7 @@ export class Agent implements AgentContext {
     const { values } = this.#settings;
     this.log.level = values.logLevel;
     // Read the token and certificate files again. Their contents may have changed even if their paths have not.
-    this.#server?.replaceTokens(readTokens(values));
+    if (this.#server?.replaceTokens(readTokens(values))) this.#view?.disconnect();
     const hasNewCertificate = this.#server?.renewCertificate() ?? false;
     await this.#operations.reload(values);
     if (changed.includes('tags')) await this.cluster.setTags(values.tags ?? {});

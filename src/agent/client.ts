@@ -1,8 +1,8 @@
 import { request as httpRequest, type IncomingMessage, type RequestOptions } from 'node:http';
 import { dirname } from 'node:path';
 import { buffer } from 'node:stream/consumers';
-import { formatHostPort, parseAddressParts } from '../core/util/address.ts';
 import { checkIdentity } from '../cluster/seeds/tls-identity.ts';
+import { formatHostPort, parseAddressParts } from '../core/util/address.ts';
 import { findAgents, HTTP_PORT, socketPath as socketOf } from './system/places.ts';
 
 /** How long an agent may take to begin its answer, ms. */

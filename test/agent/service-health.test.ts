@@ -1,6 +1,7 @@
 // What an operator sees of services, in a simulated cluster.
 import { expect, test } from 'vitest';
 import { serviceMetrics } from '../../src/agent/metrics/services.ts';
+import { EarlierFailures } from '../../src/agent/services/earlier-failures.ts';
 import { ServiceHealth } from '../../src/agent/services/service-health.ts';
 import { checkEventKind, latestEvents } from '../../src/agent/view/events.ts';
 import { metricsToText } from '../../src/extensions/metrics/text.ts';
@@ -71,6 +72,26 @@ test('a service is forgotten when its failed member is pruned', async () => {
   expect(health.down).toEqual(['mail']);
   void cluster.admin.prune();
   await until(() => health.all.length === 0);
+});
+
+test('an agent that starts after a failure lists its instances as long as the other agents do', async () => {
+  const { sim, cluster, health, until, register, crash } = await start();
+  await register('n1');
+  await crash('n1');
+  const timers = [];
+  const clock = { after: (_, run) => timers.push(run) };
+  await new EarlierFailures(cluster, health, { after() {} }, async () => []).ask();
+  const late = new ServiceHealth({ member: () => undefined });
+  const earlier = new EarlierFailures(sim.cluster('n2'), late, clock, async () => ['n0', 'n3']);
+  for (let round = 1; round <= 2; round++) {
+    await sim.untilAsync(earlier.ask(), 20_000);
+    expect(late.all).toMatchObject([{ name: 'mail', isDown: true, lost: [{ member: 'n1', port: 25 }] }]);
+    expect(timers).toHaveLength(round);
+  }
+  void cluster.admin.prune();
+  await until(() => health.all.length === 0);
+  await sim.untilAsync(earlier.ask(), 20_000);
+  expect([late.all, timers.length]).toEqual([[], 2]);
 });
 
 test(

@@ -32,7 +32,7 @@ export interface ReachabilityAnswer {
 }
 
 /** Routes for operators that concern the whole cluster. */
-export function adminRoutes({ cluster, log }: AgentContext): readonly Route[] {
+export function adminRoutes({ cluster, catalog, log }: AgentContext): readonly Route[] {
   const { admin } = cluster;
   /** Concurrent requests share one result, so all members are pinged only once. */
   let reaching: Promise<ReachabilityAnswer> | undefined;
@@ -79,6 +79,7 @@ export function adminRoutes({ cluster, log }: AgentContext): readonly Route[] {
       summary: 'Marks one failed member as left.',
       handle: ({ params }) =>
         refusing(async () => {
+          if (catalog.health.forgetReported(({ member }) => member === params['node']) > 0) return json({ pruned: 1 });
           const name = memberNamed(params['node'] as string);
           const { status } = cluster.member(name) ?? {};
           if (status === 'alive' || status === 'suspect')
@@ -108,9 +109,10 @@ export function adminRoutes({ cluster, log }: AgentContext): readonly Route[] {
       last = progress;
       lines.push(progress);
     };
+    const unknown = catalog.health.forgetReported(({ failedAt }) => Date.now() - failedAt >= olderThanMs);
     void admin
       .prune({ olderThanMs, signal, onProgress })
-      .then((pruned) => lines.push({ ...last, pruned }))
+      .then((pruned) => lines.push({ ...last, pruned: pruned + unknown }))
       .catch((err: unknown) => log.error({ err }, 'failed members could not be pruned'))
       .finally(() => lines.close());
     return lines;

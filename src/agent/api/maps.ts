@@ -5,7 +5,7 @@ import { HttpError, json } from '../http/answers.ts';
 import type { Route } from '../http/port.ts';
 import { KV_MAP, readEntry } from '../services/kv-store.ts';
 import type { MapEntries, MapEntry, MapSummary } from '../view/messages.ts';
-import { beginningOf } from '../view/text.ts';
+import { beginningOf, TEXT_MAX } from '../view/text.ts';
 import { refusing } from './actions.ts';
 import { replicate } from './map-replicas.ts';
 
@@ -79,10 +79,20 @@ export function mapRoutes({ cluster }: AgentContext, clock: Clock): readonly Rou
       path: '/v1/hearsay/maps/:name',
       access: 'read',
       summary: 'Shows a hundred entries of a replicated map, in the order of their keys.',
-      query: { prefix: 'Only keys with this prefix.', after: 'Only keys after this one: the last of a page.' },
+      query: {
+        prefix: 'Only keys with this prefix.',
+        after: 'Only keys after this one: the last of a page.',
+        key: 'Only this key, with its whole value.',
+      },
       handle: ({ params, query }) => {
         const map = openMap(cluster, params['name'] as string);
-        return json(pageOf(shownRecords(map), query.get('prefix') ?? '', query.get('after') ?? ''));
+        const key = query.get('key');
+        if (key !== null) {
+          const records = [...map.records()].filter((record) => record.key === key);
+          const entries = [...shownRecords(map, records)].map((record) => entryOf(record, record.value.length));
+          return json({ entries, isMore: false } satisfies MapEntries);
+        }
+        return json(pageOf(shownRecords(map, map.records()), query.get('prefix') ?? '', query.get('after') ?? ''));
       },
     },
   ];
@@ -134,8 +144,8 @@ function sampleOf<T>(all: readonly T[], count: number): T[] {
  * Yields a map's records for display. For the KV store's map, it strips the trailer with the flags and write times from
  * each value (see kv-store.ts).
  */
-function* shownRecords(map: ClusterMap): Generator<MapRecord> {
-  for (const record of map.records())
+function* shownRecords(map: ClusterMap, records: Iterable<MapRecord>): Generator<MapRecord> {
+  for (const record of records)
     yield map.name === KV_MAP ? { ...record, value: readEntry(map, record.key)?.value ?? record.value } : record;
 }
 
@@ -146,7 +156,8 @@ function* shownRecords(map: ClusterMap): Generator<MapRecord> {
 export function pageOf(records: Iterable<MapRecord>, prefix: string, after: string): MapEntries {
   const entries: MapEntry[] = [];
   let isMore = false;
-  for (const { key, value, by, at } of records) {
+  for (const record of records) {
+    const { key } = record;
     if (!key.startsWith(prefix) || key <= after) continue;
     const last = entries.at(-1);
     if (entries.length === PAGE && last && key > last.key) {
@@ -154,13 +165,17 @@ export function pageOf(records: Iterable<MapRecord>, prefix: string, after: stri
       continue;
     }
     const place = entries.findIndex((entry) => entry.key > key);
-    const text = beginningOf(value);
-    const entry = { key, ...(text === undefined ? {} : { text }), bytes: value.length, by, at };
-    entries.splice(place < 0 ? entries.length : place, 0, entry);
+    entries.splice(place < 0 ? entries.length : place, 0, entryOf(record, TEXT_MAX));
     if (entries.length > PAGE) {
       entries.pop();
       isMore = true;
     }
   }
   return { entries, isMore };
+}
+
+function entryOf({ key, value, by, at }: MapRecord, textMax: number): MapEntry {
+  const text = beginningOf(value, textMax);
+  const shown = text === undefined ? {} : { text, ...(value.length > textMax && { isCut: true as const }) };
+  return { key, ...shown, bytes: value.length, by, at };
 }

@@ -4,7 +4,7 @@ import type { AgentContext } from '../context.ts';
 import { HttpError, json } from '../http/answers.ts';
 import type { Route } from '../http/port.ts';
 import { isOn } from '../http/query.ts';
-import { type ServiceState, shownStatusOf } from '../services/service-health.ts';
+import { type FailedInstance, type ServiceState, shownStatusOf } from '../services/service-health.ts';
 import type { CheckOutput, ServiceDetails, ServiceInstance, ServiceSummary } from '../view/messages.ts';
 import { refusing } from './actions.ts';
 
@@ -35,7 +35,7 @@ export function serviceRoutes({ cluster, catalog, log }: AgentContext): readonly
       summary: 'Counts the instances of each service, and lists unhealthy ones, also of failed members.',
       handle: () =>
         refusing(async () => {
-          await catalog.open();
+          await Promise.all([catalog.open(), catalog.recalling]);
           return json(catalog.health.all.map(summarize));
         }),
     },
@@ -46,7 +46,7 @@ export function serviceRoutes({ cluster, catalog, log }: AgentContext): readonly
       summary: 'Lists all instances of a service, the worst first.',
       handle: ({ params: { name = '' } }) =>
         refusing(async () => {
-          await catalog.open();
+          await Promise.all([catalog.open(), catalog.recalling]);
           const service = catalog.health.of(name);
           if (!service) throw new HttpError(404, `There is no service ${JSON.stringify(name)}.`);
           return json({ name, isDown: service.isDown, instances: instancesOf(service) } satisfies ServiceDetails);
@@ -96,11 +96,15 @@ export function serviceRoutes({ cluster, catalog, log }: AgentContext): readonly
 }
 
 function instancesOf({ instances, lost }: ServiceState): ServiceInstance[] {
-  const all = [...lost.map((one) => ({ ...toInstance(one), status: 'failed' as const })), ...instances.map(toInstance)];
+  const all = [...lost.map((one) => withStatus(one, 'failed')), ...instances.map(toInstance)];
   return all.sort((a, b) => ORDER.indexOf(a.status) - ORDER.indexOf(b.status) || (a.id < b.id ? -1 : 1));
 }
 
 export function toInstance(instance: Instance): ServiceInstance {
+  return withStatus(instance, shownStatusOf(instance));
+}
+
+function withStatus(instance: Instance | FailedInstance, status: ServiceInstance['status']): ServiceInstance {
   const { id, name, member, host, port, since, tags } = instance;
-  return { service: name, id, member, address: host, port, status: shownStatusOf(instance), since, tags };
+  return { service: name, id, member, address: host, port, status, since, tags };
 }

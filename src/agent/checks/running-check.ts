@@ -199,7 +199,9 @@ export class RunningCheck {
    */
   #expire(ttlMs: number): void {
     const leftMs = this.#reportedMs + ttlMs - this.#host.clock.now();
-    if (leftMs <= 0 && this.#status !== 'critical') this.#set('critical', `nobody reported within ${ttlMs / 1000} s`);
+    // A check that was reported as critical keeps the reason that its program has given.
+    if (leftMs <= 0 && (this.#status !== 'critical' || this.output === ''))
+      this.#set('critical', `nobody reported within ${ttlMs / 1000} s`);
     this.#forgetNext = this.#host.clock.after(leftMs > 0 ? leftMs : ttlMs, () => this.#expire(ttlMs));
   }
 }

@@ -1,7 +1,7 @@
 import { isIP } from 'node:net';
 import type { ConnectionOptions } from 'node:tls';
-import { parseAddressParts } from '../../core/util/address.ts';
 import { checkIdentity } from '../../cluster/seeds/tls-identity.ts';
+import { parseAddressParts } from '../../core/util/address.ts';
 
 /**
  * Splits a check's address into host and port. `[::1]:5432` gives the host ::1 and the port 5432. An address without a

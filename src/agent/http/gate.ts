@@ -61,9 +61,12 @@ export class HttpGate {
     this.replaceTokens(access.tokens ?? []);
   }
 
-  /** Replaces the set of valid tokens. */
-  replaceTokens(tokens: readonly string[]): void {
+  /** Replaces the set of valid tokens. Returns true when a client may have lost its access by that. */
+  replaceTokens(tokens: readonly string[]): boolean {
+    const before = this.#tokens;
     this.#tokens = tokens.map(digest);
+    if (before.length === 0) return tokens.length > 0;
+    return before.some((old) => !this.#tokens.some((known) => timingSafeEqual(known, old)));
   }
 
   originOf({ isLocalSocket, remote, headers }: RequestHead): HttpRequest['from'] {

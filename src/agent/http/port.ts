@@ -88,7 +88,7 @@ export interface HttpServer {
   /** How many viewers a path has. */
   viewers(path: string): number;
   /** Replaces the valid tokens. */
-  replaceTokens(tokens: readonly string[]): void;
+  replaceTokens(tokens: readonly string[]): boolean;
   /**
    * Reloads the certificate if its files have changed, and returns true if so. Throws when the new certificate is
    * unusable.

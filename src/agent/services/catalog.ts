@@ -16,6 +16,8 @@ export class Catalog {
   /** Resolves when the agent has joined its cluster, or has reason to think that it is alone. */
   readonly joined: Promise<void>;
   readonly health: ServiceHealth;
+  /** While the agent asks others which instances failed before its start: resolves when `health` has them. */
+  recalling: Promise<void> | undefined;
   readonly #cluster: Cluster;
   #isOpen: (registry: Registry) => void = () => undefined;
   #opening: Promise<Registry> | undefined;

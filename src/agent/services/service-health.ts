@@ -6,13 +6,21 @@ import type { Cluster, Instance, Registry } from '../../index.ts';
  */
 const SETTLE_MS = 100;
 
+/** An instance whose member has failed. */
+export interface FailedInstance extends Pick<Instance, 'id' | 'name' | 'member' | 'host' | 'port' | 'since' | 'tags'> {
+  /** ms since 1970. */
+  readonly failedAt: number;
+  /** True when another agent has reported it. This agent may never have known the member. */
+  readonly isReported?: boolean;
+}
+
 /** A service as an operator sees it. */
 export interface ServiceState {
   readonly name: string;
   /** The instances on living members, whatever their status. */
   readonly instances: readonly Instance[];
   /** The instances whose member has failed. The registry no longer has them. */
-  readonly lost: readonly Instance[];
+  readonly lost: readonly FailedInstance[];
   /** True when no instance has the health 'passing'. An instance whose member is only suspected still has it. */
   readonly isDown: boolean;
 }
@@ -29,8 +37,10 @@ export type CheckListener = (instance: Instance, before: Instance['ownStatus']) 
 interface Tracked {
   instances: ReadonlyMap<string, Instance>;
   hasPassing: boolean;
+  /** True when an instance neither passes nor is drained. */
+  hasFailing: boolean;
   /** The instances of failed members, the oldest first. */
-  readonly lost: Map<string, Instance>;
+  readonly lost: Map<string, FailedInstance>;
 }
 
 /**
@@ -76,6 +86,36 @@ export class ServiceHealth {
     return this.#names().filter((name) => !this.#services.get(name)?.hasPassing);
   }
 
+  /** Names of the services that are up, but have a failing instance. */
+  get degraded(): string[] {
+    return this.#names().filter((name) => {
+      const { hasPassing, hasFailing, lost } = this.#services.get(name) as Tracked;
+      return hasPassing && (hasFailing || lost.size > 0);
+    });
+  }
+
+  /** Adds failed instances that another agent has reported. */
+  addReported(reported: readonly FailedInstance[]): void {
+    this.#settle();
+    for (const one of reported) {
+      const service = this.#services.get(one.name) ?? untracked();
+      if (service.instances.has(one.id) || service.lost.has(one.id)) continue;
+      service.lost.set(one.id, { ...one, isReported: true });
+      this.#services.set(one.name, service);
+      this.#touch(one.name);
+    }
+  }
+
+  /** Forgets the reported instances that `isOver` selects. Returns the number of their members that are unknown here. */
+  forgetReported(isOver: (instance: FailedInstance) => boolean): number {
+    const over = this.all.flatMap(({ lost }) => lost.filter((one) => one.isReported && isOver(one)));
+    for (const { name, id } of over) {
+      this.#services.get(name)?.lost.delete(id);
+      this.#touch(name);
+    }
+    return new Set(over.map(({ member }) => member).filter((member) => !this.#cluster.member(member))).size;
+  }
+
   /** Returns the state of a service; undefined when there is no service of this name. */
   of(name: string): ServiceState | undefined {
     this.#names();
@@ -113,22 +153,29 @@ export class ServiceHealth {
 
   #compare(name: string): void {
     const all = this.#registry?.listed(name) ?? [];
-    const { instances: before, lost } = this.#services.get(name) ?? { instances: undefined, lost: new Map() };
+    const { instances: before, lost } = this.#services.get(name) ?? untracked();
     const instances = new Map(all.map((one) => [one.id, one]));
-    for (const [id, one] of before ?? []) if (!instances.has(id) && this.#hasFailed(one)) lost.set(id, one);
+    for (const [id, one] of before)
+      if (!instances.has(id) && this.#hasFailed(one)) lost.set(id, { ...one, failedAt: Date.now() });
     for (const one of all) {
-      const known = before?.get(one.id);
-      if (!known && !lost.delete(one.id)) lost.delete(lost.keys().next().value);
+      const known = before.get(one.id);
+      if (!known && !lost.delete(one.id)) lost.delete(lost.keys().next().value as string);
       const statusBefore = known?.ownStatus ?? 'passing';
       if (one.ownStatus === statusBefore) continue;
       for (const { checked } of this.#listeners) checked(one, statusBefore);
     }
     const hasPassing = all.some(({ health }) => health === 'passing');
-    if (instances.size + lost.size > 0) this.#services.set(name, { instances, lost, hasPassing });
+    const hasFailing = all.some(({ health, ownStatus }) => health !== 'passing' && ownStatus !== 'draining');
+    if (instances.size + lost.size > 0) this.#services.set(name, { instances, lost, hasPassing, hasFailing });
     else this.#services.delete(name);
   }
 
-  #hasFailed({ member }: Instance): boolean {
-    return this.#cluster.member(member)?.status === 'dead';
+  #hasFailed({ member, isReported = false }: Pick<FailedInstance, 'member' | 'isReported'>): boolean {
+    const status = this.#cluster.member(member)?.status;
+    return status === undefined ? isReported : status === 'dead';
   }
+}
+
+function untracked(): Tracked {
+  return { instances: new Map(), lost: new Map(), hasPassing: false, hasFailing: false };
 }

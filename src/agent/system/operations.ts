@@ -1,3 +1,4 @@
+import { systemClock } from '../../cluster/bridge/system-clock.ts';
 import { parseSource, type Source } from '../../cluster/seeds/sources.ts';
 import { HearsayError } from '../../index.ts';
 import { healthRoutes } from '../api/health.ts';
@@ -10,10 +11,14 @@ import { listen } from '../http/listen.ts';
 import type { HttpServer } from '../http/port.ts';
 import { metricsRoutes } from '../metrics/routes.ts';
 import { MemberFinder } from '../seeds/member-finder.ts';
+import { EarlierFailures } from '../services/earlier-failures.ts';
 import { ServiceSources } from '../services/sources.ts';
 import { addressesOf } from '../settings/http-settings.ts';
 import type { Settings } from '../settings/table.ts';
 import { Systemd } from './systemd.ts';
+
+/** How long a new agent waits to learn which members are agents, ms. */
+const PEERS_MS = 1000;
 
 /**
  * Connects the agent with the machine that it runs on: handler scripts, systemd, monitoring, and the sources of
@@ -49,11 +54,23 @@ export class Operations {
   /** Resolves after the first search for members. The agent is then ready, even if it has found nobody. */
   async start(settings: Settings): Promise<void> {
     if (settings.metrics !== undefined) await this.#listen(settings.metrics);
-    // Open the registry now rather than on first use. The agent can report a crashed instance only if it has seen the
-    // instance before the crash.
-    void this.#agent.catalog.open().catch(() => undefined);
+    this.#agent.catalog.recalling = this.#watchServices();
     this.#dns = await startDns(this.#agent, settings);
     await this.#finder.start();
+  }
+
+  /** Opens the registry now rather than on first use, so that the agent sees each instance before it crashes. */
+  async #watchServices(): Promise<void> {
+    const { catalog, cluster, kv } = this.#agent;
+    // Every agent holds the KV store, so the peers of its map are the other agents.
+    const agents = async (): Promise<readonly string[]> => {
+      const map = await kv.open();
+      if (map.peers.length === 0) await map.synced({ signal: AbortSignal.timeout(PEERS_MS) }).catch(() => undefined);
+      return map.peers;
+    };
+    await catalog.open().catch(() => undefined);
+    await new EarlierFailures(cluster, catalog.health, systemClock(true), agents).ask();
+    catalog.recalling = undefined;
   }
 
   ready(): void {

@@ -100,6 +100,8 @@ export interface Summary {
   readonly isJoining?: true;
   /** Services without a passing instance: how many, and the first 16. Undefined when there is none. */
   readonly downServices?: { readonly count: number; readonly names: readonly string[] };
+  /** The same for services that are up, but have an instance that neither passes nor is drained. */
+  readonly degradedServices?: { readonly count: number; readonly names: readonly string[] };
   /**
    * The problems with shards, such as unavailable shards or discarded state: their number, and the texts of the first
    * 16. `arePast` is present when all shards work again, and only lost state remains. Undefined when there is none.
@@ -153,6 +155,8 @@ export interface LiveEvent {
   readonly id: number;
   /** Further details, such as the text of a message, or the address in a name conflict. */
   readonly text?: string;
+  /** Present when a member that had failed counts as left, because it was pruned. */
+  readonly isPruned?: true;
 }
 
 /**
@@ -314,7 +318,7 @@ export interface MapSummary {
   readonly lastChangeAt: number;
 }
 
-/** `GET /v1/hearsay/maps/:name?prefix=&after=`: the next 100 entries by key, after the key `after`. */
+/** `GET /v1/hearsay/maps/:name?prefix=&after=`: the next 100 entries by key, after the key `after`. With `?key=`, only that entry, with its whole text. */
 export interface MapEntries {
   readonly entries: readonly MapEntry[];
   /** True when more entries follow this page. */
@@ -325,6 +329,8 @@ export interface MapEntry {
   readonly key: string;
   /** The first 200 bytes as text; undefined when the value is not text. */
   readonly text?: string;
+  /** Present when `text` is only the beginning of the value. */
+  readonly isCut?: true;
   readonly bytes: number;
   /** `by` is the member that wrote the entry, and `at` is the time of the write on that member's clock. */
   readonly by: string;

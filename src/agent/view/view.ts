@@ -1,6 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { isDeepStrictEqual, promisify } from 'node:util';
 import { gzip } from 'node:zlib';
+import { BoundedMap } from '../../core/util/bounded-map.ts';
 import type { Clock } from '../../core/util/clock.ts';
 import type { Member, SuspicionReport } from '../../index.ts';
 import { saidTags } from '../api/member-shape.ts';
@@ -21,7 +22,7 @@ import type {
   Suspicion,
 } from './messages.ts';
 import { currentProblemsOf, problemsOf } from './shard-words.ts';
-import { beginningOf, instanceText } from './text.ts';
+import { beginningOf, instanceText, TEXT_MAX } from './text.ts';
 
 export const LIVE_PATH = '/v1/hearsay/live';
 /** Changes are batched for this long, ms. The first change after an idle period is sent at once. */
@@ -39,6 +40,9 @@ const SNAPSHOT_MS = 1000;
 const RECENT_MAX = 64;
 /** Maximum number of disagreeing members, and of down services, whose names are sent to viewers. */
 const NAMED_MAX = 16;
+
+/** Maximum number of failed members whose pruning is told apart from a leave. */
+const FAILED_MAX = 16_384;
 
 const SUSPICION_EVENTS: ReadonlySet<LiveEventKind> = new Set(['suspected', 'answered', 'failed', 'left']);
 
@@ -73,7 +77,8 @@ export class View implements Channel {
   readonly #clock: Clock;
   readonly #history = new History();
   #server: Pick<HttpServer, 'kind' | 'publish'> | undefined;
-  #viewers = 0;
+  readonly #viewers = new Set<Viewer>();
+  readonly #failed = new BoundedMap<string, true>(FAILED_MAX);
   #columns = new Columns();
   #run = newRun();
   /** The sequence number of the last Change message. */
@@ -104,7 +109,7 @@ export class View implements Channel {
     this.#inquiries = new Inquiries(
       agent.cluster,
       clock,
-      () => this.#viewers > 0,
+      () => this.#viewers.size > 0,
       () => this.#scheduleUpdate(),
       () => this.#living(),
     );
@@ -129,7 +134,7 @@ export class View implements Channel {
   }
 
   opened(viewer: Viewer): void {
-    this.#viewers++;
+    this.#viewers.add(viewer);
     for (const change of this.#recent) viewer.send(change);
     void this.#inquiries.lookAtSuspicions();
     // Ask now, so that the first viewer sees at once whether all members agree on the member list.
@@ -138,8 +143,13 @@ export class View implements Channel {
     this.#schedule(this.#events.length > 0 ? 0 : HEARTBEAT_MS);
   }
 
-  closed(): void {
-    this.#viewers--;
+  closed(viewer: Viewer): void {
+    this.#viewers.delete(viewer);
+  }
+
+  /** Makes all viewers connect again, so that their tokens are checked again. */
+  disconnect(): void {
+    for (const viewer of this.#viewers) viewer.close(1012, 'the tokens have changed');
   }
 
   /** Returns a snapshot of the members and the recent events. It is at most a second old. */
@@ -211,7 +221,15 @@ export class View implements Channel {
       } else {
         this.#since.set(event.member.name, at);
         const { name, failure } = event.member;
-        this.#add({ at, kind: EVENT_KINDS[event.type], name, ...(failure && { text: failure }) });
+        const isPruned = this.#failed.delete(name) && event.type === 'leave';
+        if (event.type === 'dead') this.#failed.set(name, true);
+        this.#add({
+          at,
+          kind: EVENT_KINDS[event.type],
+          name,
+          ...(failure && { text: failure }),
+          ...(isPruned && { isPruned }),
+        });
       }
     }
     this.#cancelTimer?.();
@@ -225,7 +243,7 @@ export class View implements Channel {
 
   /** Schedules a message to the viewers: at once after an idle period, else batched with what follows. */
   #scheduleUpdate(): void {
-    const waitMs = this.#viewers > 0 ? CHANGE_MS : UNWATCHED_MS;
+    const waitMs = this.#viewers.size > 0 ? CHANGE_MS : UNWATCHED_MS;
     this.#schedule(this.#changedAt + waitMs - this.#clock.now());
   }
 
@@ -238,7 +256,7 @@ export class View implements Channel {
     this.#cancelTimer = this.#clock.after(Math.max(0, waitMs), () => {
       this.#cancelTimer = undefined;
       this.#change();
-      if (this.#viewers > 0) this.#schedule(HEARTBEAT_MS);
+      if (this.#viewers.size > 0) this.#schedule(HEARTBEAT_MS);
     });
   }
 
@@ -256,7 +274,7 @@ export class View implements Channel {
     const trips = this.#columns.updateTrips(this.#inquiries.takeTrips());
     const suspicions = this.#inquiries.takeSuspicions();
     const summary = this.#summarize();
-    if (this.#viewers > 0) {
+    if (this.#viewers.size > 0) {
       void this.#inquiries.look();
       void this.#agent.shards.refresh();
       if (this.#agent.shards.all.length > 0) void this.#agent.programs.read();
@@ -272,18 +290,18 @@ export class View implements Channel {
     const hasUpdate = Object.keys(update).length > 0;
     // Only member changes and events start the batching delay. Heartbeats and the results of inquiries do not.
     if (Object.keys(members).length + events.length > 0) this.#changedAt = this.#clock.now();
-    if (!hasUpdate && this.#viewers === 0) return;
+    if (!hasUpdate && this.#viewers.size === 0) return;
     this.#isOutdated ||= hasUpdate;
     this.#publish({ run: this.#run, number: ++this.#number, at, ...update });
     if (this.#columns.isWasteful) this.#beginAnew();
   }
 
   #publish(change: Change): void {
-    if (this.#viewers === 0 && !this.#snapshot) return;
+    if (this.#viewers.size === 0 && !this.#snapshot) return;
     const text = JSON.stringify(change);
     this.#recent.push(text);
     if (this.#recent.length > RECENT_MAX) this.#forgetSnapshot();
-    if (this.#viewers > 0) this.#server?.publish(this.path, text);
+    if (this.#viewers.size > 0) this.#server?.publish(this.path, text);
   }
 
   #forgetSnapshot(): void {
@@ -308,7 +326,8 @@ export class View implements Channel {
   #summarize(): Summary {
     const columns = this.#columns;
     const blocked = columns.count('b');
-    const { down } = this.#agent.catalog.health;
+    const { health, registry, recalling } = this.#agent.catalog;
+    const { down, degraded } = health;
     const shards = this.#agent.shards.all.map((status) => this.#agent.programs.withActivity(status));
     const problems = shards.flatMap(problemsOf);
     const past = shards.every((one) => currentProblemsOf(one).length === 0) && ({ arePast: true } as const);
@@ -319,9 +338,10 @@ export class View implements Channel {
       left: columns.count('l'),
       blocked,
       health: this.#inquiries.health,
-      ...(!this.#agent.catalog.registry && { isJoining: true }),
+      ...((!registry || recalling) && { isJoining: true }),
       ...(this.#lostZones.size > 0 && { lostZones: [...this.#lostZones].sort() }),
       ...(down.length > 0 && { downServices: { count: down.length, names: down.slice(0, NAMED_MAX) } }),
+      ...(degraded.length > 0 && { degradedServices: { count: degraded.length, names: degraded.slice(0, NAMED_MAX) } }),
       ...(problems.length > 0 && {
         shardProblems: { count: problems.length, texts: problems.slice(0, NAMED_MAX), ...past },
       }),
@@ -391,5 +411,7 @@ function newRun(): string {
 }
 
 function shownText(data: Uint8Array): string {
-  return beginningOf(data) ?? `${data.length} bytes`;
+  const text = beginningOf(data);
+  if (text === undefined) return `${data.length} bytes`;
+  return data.length > TEXT_MAX ? `${text}… (${data.length} bytes)` : text;
 }

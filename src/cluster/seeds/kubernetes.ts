@@ -1,9 +1,9 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { formatAddress, parseIp } from '../../core/util/address.ts';
-import { checkIdentity } from './tls-identity.ts';
 import { DEFAULT_PORT } from '../input/resolve.ts';
 import { inTime } from './in-time.ts';
+import { checkIdentity } from './tls-identity.ts';
 
 /** The folder with the service account's credentials, which Kubernetes mounts into each pod. */
 const ACCOUNT_FOLDER = '/var/run/secrets/kubernetes.io/serviceaccount';

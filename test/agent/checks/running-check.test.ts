@@ -109,6 +109,12 @@ describe('a check with a time to live', () => {
     expect(one.status).toBe('warning');
   });
 
+  test('a check that nobody has ever reported on says so when its TTL ends', async () => {
+    const one = start({ TTL: '10s' });
+    await clock.pass(10_100);
+    expect(one.output).toBe('nobody reported within 10 s');
+  });
+
   test('a check that stays critical for long enough gives its service up, and one that recovers does not', async () => {
     const one = start({ Name: 'a', TTL: '10s', DeregisterCriticalServiceAfter: '1s' });
     start({ Name: 'b', TTL: '10s', DeregisterCriticalServiceAfter: '90s' });

@@ -133,6 +133,8 @@ export class ClusterAdmin {
   readonly #clock: () => Clock;
   readonly #requests: Requests;
   readonly #shards: Overview;
+  /** @internal Set by an agent, to answer failedInstancesAt(). */
+  failedInstances: (() => unknown) | undefined;
 
   /** @internal */
   constructor(call: Bridge['call'], clock: () => Clock, requests: Requests, port: OperatorPort, shards: Overview) {
@@ -141,7 +143,7 @@ export class ClusterAdmin {
     this.#layers = layerCallerOf(call);
     this.#clock = clock;
     this.#requests = requests;
-    requests.operator = (request) => answerOperator(port, shards, () => this.suspicions(), request);
+    requests.operator = (request) => answerOperator(port, shards, this, request);
   }
 
   /**
@@ -224,6 +226,11 @@ export class ClusterAdmin {
   async mapNames(members: readonly (Member | string)[]): Promise<string[]> {
     const answers = await this.#ask(targetsArgument('members', members), { what: 'maps' });
     return [...new Set([...answers.values()].flat().filter((name) => typeof name === 'string'))].sort();
+  }
+
+  /** @internal Asks agents for the instances of failed members that they list. The answers are not validated. */
+  async failedInstancesAt(agents: readonly string[], timeoutMs: number): Promise<unknown[]> {
+    return [...(await this.#requests.askOperator(agents, { what: 'failedInstances' }, timeoutMs)).values()];
   }
 
   /**

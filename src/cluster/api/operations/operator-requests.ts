@@ -6,7 +6,7 @@ import { programReportOf } from './program-report.ts';
 
 /** What ClusterAdmin asks the application thread of another member. Request and answer are JSON. */
 export type OperatorRequest =
-  | { readonly what: 'maps' | 'drainShards' | 'program' }
+  | { readonly what: 'maps' | 'drainShards' | 'program' | 'failedInstances' }
   | { readonly what: 'suspicion'; readonly name: string }
   | { readonly what: 'drain'; readonly service: string | undefined; readonly undo: boolean };
 
@@ -36,13 +36,14 @@ const NAMES_MAX = 200;
 export async function answerOperator(
   port: OperatorPort,
   shards: OperatorShards,
-  suspicions: () => Promise<readonly SuspicionReport[]>,
+  admin: { suspicions(): Promise<readonly SuspicionReport[]>; readonly failedInstances: (() => unknown) | undefined },
   request: unknown,
 ): Promise<unknown> {
   const { what, name, service, undo } = isRecord(request) ? request : ({} as Record<string, unknown>);
   if (what === 'maps') return port.mapNames().slice(0, NAMES_MAX);
   if (what === 'program') return programReportOf(await port.stats());
-  if (what === 'suspicion') return (await suspicions()).find((one) => one.name === name) ?? null;
+  if (what === 'suspicion') return (await admin.suspicions()).find((one) => one.name === name) ?? null;
+  if (what === 'failedInstances') return admin.failedInstances?.();
   if (what === 'drainShards') return shards.startDrain();
   if (what !== 'drain') return undefined;
   const chosen = port.instances().filter((one) => service === undefined || one.name === service);
