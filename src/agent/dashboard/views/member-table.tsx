@@ -65,7 +65,7 @@ function Rows({ picture, isWanted, width }: TableProps & { readonly width: numbe
           ) : (
             <th class="wider">Address</th>
           )}
-          {isMixed && <th class="wide num">Runs</th>}
+          {isMixed && <th class="wider num">Runs</th>}
         </tr>
       </thead>
       <tbody ref={body}>
@@ -132,7 +132,7 @@ function Row({ picture, id, index, isFew, isMixed }: RowProps) {
       ) : (
         <td class="wider cut">{members.addresses[id]}</td>
       )}
-      {isMixed && <td class="wide num">{members.versions[id]}</td>}
+      {isMixed && <td class="wider num">{members.versions[id]}</td>}
     </tr>
   );
 }

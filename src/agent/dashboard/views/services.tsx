@@ -145,7 +145,7 @@ function Row({ service, hasZones }: RowProps) {
         </a>
         {isDown && <span class="bad"> is down</span>}
       </td>
-      <td class={isDown ? 'num bad' : 'num'}>
+      <td class={isDown ? 'num bad' : 'num'} data-unit=" pass">
         {num(passing)} of {num(instances)}
       </td>
       <td class="wide">

@@ -84,7 +84,7 @@ export class SyntheticCluster {
   change(now: number): Change {
     for (const plan of this.#plans.filter(({ at }) => at <= now).sort((a, b) => a.at - b.at)) plan.run(plan.at);
     this.#plans = this.#plans.filter(({ at }) => at > now);
-    if (this.members.length > 3 && now >= this.#nextNews) this.#generateNews(now);
+    if (this.members.length > 60 && now >= this.#nextNews) this.#generateNews(now);
     const { states, events, suspicions } = this.#collectNews();
     return {
       run: `invented-${this.members.length}`,
@@ -272,9 +272,9 @@ export class SyntheticCluster {
   #generateHour(now: number): void {
     const size = this.members.length;
     const ago = (minutes: number): number => now - minutes * MINUTE;
-    if (size < 4) {
+    if (size <= 60) {
       this.members.forEach((member, i) => {
-        this.#join(member, ago(52 - i));
+        this.#join(member, ago(52 - Math.min(i, 10)));
       });
       const [, second, third] = this.members;
       if (!second || !third) return;

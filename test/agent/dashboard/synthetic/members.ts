@@ -36,19 +36,19 @@ export const DICTIONARIES = {
   versions: ['hearsay 0.2.0', 'hearsay 0.1.4', 'memberlist 5'],
 };
 
-/** 1, 3, 300 or 10,000 members of services in zones, the same ones each time. */
+/** Up to 300 or 10,000 members of services in zones, the same ones each time. */
 export function generateMembers(size: number, now: number): Synthetic[] {
   const prng = new Prng(size);
   const members: Synthetic[] = [];
   const spread = (): number => prng.unit() + prng.unit() + prng.unit() - 1.5;
   for (const [zone, [x, y, most]] of Object.entries(ZONES)) {
-    const count = size > 1000 ? most : size > 3 ? (SMALL[zone] ?? 0) : zone === 'eu-west' ? size : 0;
+    const count = size > 1000 ? most : size > 5 ? ((SMALL[zone] ?? 0) * size) / 300 : zone === 'eu-west' ? size : 0;
     const zoneId = DICTIONARIES.zones.indexOf(zone);
     const services = Object.entries(SERVICES).flatMap(([name, share]) =>
-      Array<string>(Math.ceil(share * count)).fill(count > 3 ? name : 'web'),
+      Array<string>(Math.ceil(share * count)).fill(count > 5 ? name : 'web'),
     );
     const numbers = new Map<string, number>();
-    for (const service of services.slice(0, count)) {
+    for (const service of services.slice(0, Math.round(count))) {
       const id = members.length;
       const number = (numbers.get(service) ?? 0) + 1;
       numbers.set(service, number);

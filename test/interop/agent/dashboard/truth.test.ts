@@ -34,7 +34,7 @@ test(
     for (const name of ['db-1', 'web-1']) {
       const program = await Cluster.start({ name, bind: '127.0.0.1:0', seeds: [first.gossip] });
       cleanup.add(() => program.stop());
-      await program.registry().register({ name: 'payment_gateway_service', port: 8080 + programs.push(program) });
+      await program.registry().register({ name: 'payment-gateway', port: 8080 + programs.push(program) });
     }
     await programs[0].registry().register({ name: 'postgres', port: 5432 });
     await expect
@@ -43,7 +43,7 @@ test(
     const page = await browse(first.url);
     await programs[0].stop();
     await page.getByRole('heading', { name: 'postgres has no passing instance.' }).waitFor();
-    await page.getByRole('button', { name: 'payment_gateway_service not all pass' }).waitFor();
+    await page.getByRole('button', { name: 'payment-gateway not all pass' }).waitFor();
 
     const later = await startAgent('ip-10-0-12-102', '--join', first.gossip);
     const services = await later.client.json('GET', '/v1/hearsay/services');
