@@ -10,3 +10,9 @@ export function cpuUsOf(pids: readonly number[]): number {
   );
   return TICK_US * ticks.reduce((sum, count) => sum + Number(count), 0);
 }
+
+/** User and system time of this process's children that have ended. */
+export function endedChildrenUs(): number {
+  const ticks = readFileSync('/proc/self/stat', 'utf8').split(') ')[1]?.split(' ').slice(13, 15) ?? [];
+  return TICK_US * ticks.reduce((sum, count) => sum + Number(count), 0);
+}

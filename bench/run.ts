@@ -22,7 +22,6 @@ import { buildMemberlist } from './drivers/memberlist.ts';
 import { buildPeers } from './drivers/peers.ts';
 import { measureFailures } from './program/failures.ts';
 import { writeFigures } from './program/figures.ts';
-import { measureGrowth } from './program/growth.ts';
 import { measureIdle } from './program/idle.ts';
 import { measurePrograms } from './program/measure.ts';
 import { environment, report, setting, summary } from './report.ts';
@@ -47,7 +46,7 @@ const cases = casesWith('').map((each) => ({ ...each, id: `kernels/${each.id}` }
 const INPUTS = 'out/bench/inputs';
 const VERSUS_PREFIX = 'versus/';
 /** By the name that selects them, which is also that of their table. */
-const PROGRAMS = { program: measurePrograms, growth: measureGrowth, idle: measureIdle, failures: measureFailures };
+const PROGRAMS = { program: measurePrograms, idle: measureIdle, failures: measureFailures };
 
 if (values.case === undefined) await runAll();
 else await runOne(values.case);

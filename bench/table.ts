@@ -18,6 +18,7 @@ export const BENCHMARKS: NamedCommands = {
   engine: ['a program, the engine and the kernels beside alternatives (BENCH=name picks)', `${RUN} bench/main.mjs`],
 
   // On sockets.
+  growth: ['each feature at a usual size and at ten times that (3 minutes; Linux)', `${RUN} bench/growth/main.ts`],
   detection: ['5 to 10,000 members beside memberlist (30 minutes; needs Go)', `${RUN} bench/fast/detection.ts`],
   forming: ['250 to 1,000 members start at once (4 minutes; needs Go)', `${RUN} bench/services/forming.ts`],
   services: ['the founding scenario (ARGS="--instances 100")', `${RUN} bench/services/founding-sockets.ts`],

@@ -54,7 +54,7 @@ export async function measurePrograms(rounds: number): Promise<string> {
   ].join('\n');
 }
 
-export function round(command: readonly string[], members = MEMBERS): Promise<Omit<Round, 'plainJoinMs'>> {
+export function round(command: readonly string[], members = MEMBERS, updates = UPDATES, messages = MESSAGES): Promise<Omit<Round, 'plainJoinMs'>> {
   return withCluster(command, members, async (contender, feeder, port, seed) => {
     await pause(SETTLE_MS);
     const [cpuMs, residentMb] = [contender.cpuMs, contender.residentMb];
@@ -67,8 +67,8 @@ export function round(command: readonly string[], members = MEMBERS): Promise<Om
       await pause(SETTLE_MS);
       return ((contender.cpuMs - beforeMs) * 1000) / (await contender.ask(counter));
     };
-    const updateUs = await usEach('updates', feeder.updates(UPDATES, 10));
-    return { ...join, updateUs, messageUs: await usEach('messages', feeder.messages(MESSAGES, 100), 20) };
+    const updateUs = await usEach('updates', feeder.updates(updates, 10));
+    return { ...join, updateUs, messageUs: await usEach('messages', feeder.messages(messages, 100), 20) };
   });
 }
 

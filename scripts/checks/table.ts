@@ -181,6 +181,7 @@ function figures(): Check[] {
     figure('isolation', 'alone', MESSAGES),
     figure('socket-io', 'alone', [...MESSAGES, 'src/extensions/socket-io']),
     figure('engine', 'alone', [...MEMBERSHIP, ...MAPS, 'src/cluster', 'src/core/transport'], '', 'program'),
+    figure('growth', 'alone', [...MEMBERSHIP, ...MAPS, ...CALLS, 'src/cluster', 'src/agent']),
     figure('detection', 'alone', [...MEMBERSHIP, 'src/lab/loadtest', 'src/core/transport'], '--runs 3'),
     figure('forming', 'alone', [...MEMBERSHIP, 'src/cluster', 'src/core/transport']),
     figure('map-speed', 'alone', MAPS),
