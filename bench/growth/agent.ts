@@ -88,13 +88,15 @@ function services(count: number): Promise<Costs> {
 
 function keys(count: number): Promise<Costs> {
   return withAgent(async ({ client, cpuUs, read }) => ({
-    '`PUT /v1/kv/KEY`': await cpuUs(() => fromClients(count, (i) => client.text('PUT', `/v1/kv/k/${i}`, { body: 'v' }))),
+    '`PUT /v1/kv/KEY`': await cpuUs(() =>
+      fromClients(count, (i) => client.text('PUT', `/v1/kv/k/${i}`, { body: 'v' })),
+    ),
     ...(await read(['/v1/kv/k?recurse', '/v1/hearsay/maps/hearsay.kv'], ['kv list'])),
   }));
 }
 
 export const AGENT: readonly Workload[] = [
-  { name: 'members at an agent', count: 1000, run: members },
-  { name: 'services at an agent', count: 100, run: services },
-  { name: 'keys at an agent', count: 300, run: keys },
+  { name: 'members at an agent', count: 1000, run: members, isCold: true },
+  { name: 'services at an agent', count: 100, run: services, isCold: true },
+  { name: 'keys at an agent', count: 300, run: keys, isCold: true },
 ];

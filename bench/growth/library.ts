@@ -18,7 +18,11 @@ const PATIENT = { timeoutMs: 60_000 };
 async function members(count: number): Promise<Costs> {
   const member = [process.execPath, buildProgram('member')];
   const { joinCpuMs, updateUs } = await round(member, count, 5000, 100);
-  return { join: 1000 * joinCpuMs, 'one update': updateUs, 'one `member(name)` after a change': await lookupUs(member, count) };
+  return {
+    join: 1000 * joinCpuMs,
+    'one update': updateUs,
+    'one `member(name)` after a change': await lookupUs(member, count),
+  };
 }
 
 async function messages(count: number): Promise<Costs> {
@@ -97,15 +101,21 @@ async function instances(count: number): Promise<Costs> {
     await atOnce(count, (i) => registries[i % HOSTS]?.register({ name: 'web', port: 1 + i }));
     await Promise.all(registries.map((one) => one.ready('web', { atLeast: count })));
   });
-  const registry = (await start()).registry();
-  const all = await cpuUs(() => registry.ready('web', { atLeast: count }));
+  const all = await cpuUs(async () => {
+    registries.push((await start()).registry());
+    await registries[HOSTS]?.ready('web', { atLeast: count });
+  });
+  const registry = registries[HOSTS] as Registry;
   const upstream = registry.upstream('web');
   const own = await registry.register({ name: 'web', port: 60_000 });
   return {
     '`register()`': register,
     'a new member lists all': all,
     'one `pick()`': await callUs(() => upstream.pick().ok()),
-    '`instances()` after a change': await callUs((i) => [own.set(i % 2 ? 'passing' : 'warning'), registry.instances('web')], 100),
+    '`instances()` after a change': await callUs(
+      (i) => [own.set(i % 2 ? 'passing' : 'warning'), registry.instances('web')],
+      100,
+    ),
   };
 }
 
@@ -140,7 +150,7 @@ async function maps(count: number): Promise<Costs> {
 async function calls(count: number): Promise<Costs> {
   const [a, b] = [await start(), await start()];
   const methods = { add: (state: { sum: number }) => ++state.sum };
-  await b.shards('echo', { answer: () => DATA }).ready();
+  await b.shards('echo', { gain: () => ({}), answer: () => DATA }).ready();
   await actors(b, 'sums', { init: () => ({ sum: 0 }), methods }).shards.ready();
   jobs<number, number>(b, 'double').work((n) => 2 * n, { concurrency: 16 });
   const [echo, sums, double] = [a.shards('echo'), actors<typeof methods>(a, 'sums'), jobs<number, number>(a, 'double')];
@@ -157,7 +167,7 @@ async function leaves(count: number): Promise<Costs> {
   const all: Leaf[] = [];
   let heard = 0;
   const join = await cpuUs(async () => {
-    for (const i of range(count)) all.push(await Leaf.start({ name: `leaf-${i}`, bind: '127.0.0.1:0', seeds: [core.self.address] }));
+    for (const i of range(count)) all.push(await Leaf.start({ name: `leaf-${i}`, seeds: [core.self.address] }));
   });
   for (const leaf of all) leaf.on('message', () => heard++);
   const broadcast = await cpuUs(async () => {
@@ -170,7 +180,9 @@ async function leaves(count: number): Promise<Costs> {
 
 async function streams(count: number): Promise<Costs> {
   const cluster = await start();
-  const server = createServer((_, response) => response.writeHead(200, { 'content-type': 'text/event-stream' }).write(':\n\n'));
+  const server = createServer((_, response) =>
+    response.writeHead(200, { 'content-type': 'text/event-stream' }).write(':\n\n'),
+  );
   const forget = cluster.shutdownOnSignals({ close: server });
   await once(server.listen(0, '127.0.0.1'), 'listening');
   const closed: Promise<unknown>[] = [];
@@ -186,7 +198,7 @@ async function streams(count: number): Promise<Costs> {
 }
 
 export const LIBRARY: readonly Workload[] = [
-  { name: 'members', count: 1000, run: members },
+  { name: 'members', count: 1000, run: members, isCold: true },
   { name: 'messages', count: 2000, run: messages },
   { name: 'messages after a hitch', count: 2000, run: hitches },
   { name: 'broadcasts', count: 100, run: broadcasts },
@@ -196,5 +208,5 @@ export const LIBRARY: readonly Workload[] = [
   { name: 'maps', count: 100, run: maps },
   { name: 'calls', count: 1000, run: calls },
   { name: 'leaves', count: 10, run: leaves },
-  { name: 'event streams', count: 500, run: streams },
+  { name: 'event streams', count: 500, run: streams, isCold: true },
 ];

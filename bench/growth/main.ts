@@ -27,10 +27,10 @@ const own = workloads.find(({ name }) => name === values.child);
 if (own) console.log(JSON.stringify(await measure(own)));
 else report(workloads.filter(({ name }) => name.includes(values.only)));
 
-async function measure({ name, count, run }: Workload): Promise<Pair> {
+async function measure({ count, isCold, run }: Workload): Promise<Pair> {
   const once = (size: number): Promise<Costs> => run(size).finally(stopAll);
-  // Compiling would make the usual size look costly, and so hide growth. A process that a workload starts stays cold.
-  if (name !== 'members' && !AGENT.some((one) => one.name === name)) await once(count);
+  // Compiling would make the usual size look costly, and so hide growth.
+  if (!isCold) await once(count);
   return [await once(count), await once(10 * count)];
 }
 
@@ -58,7 +58,9 @@ function report(chosen: readonly Workload[]): void {
     for (const [i, row] of rowsOf(rounds).entries()) {
       const size = i === 0 ? `${workload.count.toLocaleString('en')} ${workload.name}` : '';
       const time = row.usualUs < 1000 ? show(row.usualUs, 'µs') : show(row.usualUs / 1000, 'ms');
-      lines.push(`| ${size} | ${row.what} | ${time} | ${show(row.factor, 'x')}${isMissed(row) ? ', **too much**' : ''} |`);
+      lines.push(
+        `| ${size} | ${row.what} | ${time} | ${show(row.factor, 'x')}${isMissed(row) ? ', **too much**' : ''} |`,
+      );
       console.log(lines.at(-1));
       if (isMissed(row)) process.exitCode = sized(1, 0);
     }

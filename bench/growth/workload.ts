@@ -9,6 +9,8 @@ export interface Workload {
   readonly name: string;
   /** The usual size. */
   readonly count: number;
+  /** True when a warm-up is of no use: the work is done by a new process, or the run mostly waits. */
+  readonly isCold?: boolean;
   run(count: number): Promise<Costs>;
 }
 

@@ -54,7 +54,12 @@ export async function measurePrograms(rounds: number): Promise<string> {
   ].join('\n');
 }
 
-export function round(command: readonly string[], members = MEMBERS, updates = UPDATES, messages = MESSAGES): Promise<Omit<Round, 'plainJoinMs'>> {
+export function round(
+  command: readonly string[],
+  members = MEMBERS,
+  updates = UPDATES,
+  messages = MESSAGES,
+): Promise<Omit<Round, 'plainJoinMs'>> {
   return withCluster(command, members, async (contender, feeder, port, seed) => {
     await pause(SETTLE_MS);
     const [cpuMs, residentMb] = [contender.cpuMs, contender.residentMb];

@@ -133,7 +133,9 @@ function Maps({ maps, others, fetch }: MapsProps) {
                 )}
                 {Object.hasOwn(INTERNAL, name) && <span class="soft"> {INTERNAL[name]}</span>}
               </td>
-              <td class="num" data-unit={map && ' keys'}>{map && num(map.keys)}</td>
+              <td class="num" data-unit={map && ' keys'}>
+                {map && num(map.keys)}
+              </td>
               <td class="num">{map && size(map.bytes)}</td>
               <td class="num wide">
                 {map && (map.lastChangeAt > 0 ? `${age(now.value - map.lastChangeAt)} ago` : 'not known')}
@@ -230,7 +232,9 @@ function Entries({ map }: { readonly map: MapSummary }) {
                     {entry.by}
                   </a>
                 </td>
-                <td class="num" data-unit=" ago">{age(now.value - entry.at)}</td>
+                <td class="num" data-unit=" ago">
+                  {age(now.value - entry.at)}
+                </td>
               </tr>
             ))}
           </tbody>
