@@ -66,10 +66,16 @@ async function fromClients(count: number, send: (i: number) => Promise<unknown>)
 }
 
 function members(count: number): Promise<Costs> {
-  return withAgent(async ({ client, read }) => {
+  return withAgent(async ({ client, cpuUs, read }) => {
     const feeder = new Feeder(count);
-    await client.text('PUT', `/v1/agent/join/${await feeder.listen()}`).finally(() => feeder.close());
-    return read(['/v1/agent/members', '/v1/catalog/nodes', '/v1/hearsay/snapshot'], ['members']);
+    const seed = await feeder.listen();
+    const paths = ['/v1/agent/members', '/v1/catalog/nodes', '/v1/hearsay/snapshot'];
+    // These answers are cached, so the first read is a job of its own.
+    const first = await cpuUs(async () => {
+      await client.text('PUT', `/v1/agent/join/${seed}`).finally(() => feeder.close());
+      for (const path of paths) await client.bytes('GET', path);
+    });
+    return { 'join, and the first of each read': first, ...(await read(paths, ['members'])) };
   });
 }
 

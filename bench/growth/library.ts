@@ -201,7 +201,7 @@ export const LIBRARY: readonly Workload[] = [
   { name: 'members', count: 1000, run: members, isCold: true },
   { name: 'messages', count: 2000, run: messages },
   { name: 'messages after a hitch', count: 2000, run: hitches },
-  { name: 'broadcasts', count: 100, run: broadcasts },
+  { name: 'broadcasts', count: 30, run: broadcasts },
   { name: 'topics', count: 1000, run: topics },
   { name: 'instances', count: 300, run: instances },
   { name: 'keys', count: 10_000, run: keys },
