@@ -118,7 +118,7 @@ test(
     mail.set('warning');
     expect([await settled(cluster.admin.drain('n1', { undo: true })), mail.status]).toEqual([1, 'warning']);
     for (const name of ['n2', 'n3']) sim.cluster(name).map('carts');
-    expect(await settled(cluster.admin.mapNames(['n1', 'n2']))).toEqual(['carts', 'hearsay.services']);
+    expect(await settled(cluster.admin.mapNames(['n1', 'n2']))).toEqual(['carts']);
     await crash('n1');
     expect(await settled(cluster.admin.drain('n1'))).toBe('ERR_TIMEOUT');
     const [{ steps }] = await settled(cluster.admin.suspicions());

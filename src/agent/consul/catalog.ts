@@ -53,7 +53,7 @@ export async function answerInstances(
 export function catalogRoutes(context: ConsulContext, clock: Clock): readonly Route[] {
   const { catalog, cluster, proximity } = context;
   /** An input of the answers about members, because no event tells when a failed member is forgotten. */
-  const members = (): unknown => cluster.members({ all: true });
+  const members = (): unknown => catalog.members;
   const nodeOf = (nameOrId: string): Member | undefined =>
     catalog.node(nameOrId) ??
     (UUID.test(nameOrId) ? catalog.nodes.find((node) => idOf(node) === nameOrId.toLowerCase()) : undefined);

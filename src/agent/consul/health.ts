@@ -59,7 +59,7 @@ export function clusterHealthRoutes(context: ConsulContext): readonly Route[] {
       subject: CATALOG,
       isPrefix: true,
       variant: path,
-      inputs: () => [cluster.members({ all: true }), order.basis],
+      inputs: () => [catalog.members, order.basis],
       read: () =>
         order.sort(
           catalog.nodes.filter((node) => isWantedNode(node) && isChosenNode(context, query, node)),

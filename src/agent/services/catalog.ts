@@ -1,4 +1,5 @@
 import { zoneNameOf } from '../../cluster/api/operations/zone-name.ts';
+import { bytesEqual } from '../../core/util/bytes.ts';
 import type { Cluster, Instance, Member, Registry } from '../../index.ts';
 import { caughtUp } from './caught-up.ts';
 import { listedUnder, MemberInstances } from './member-instances.ts';
@@ -26,6 +27,7 @@ export class Catalog {
   readonly #spellings = new Map<string, string[]>();
   /** The names whose entry in #spellings is out of date. */
   readonly #respelled = new Set<string>();
+  #members: Readonly<Record<'latest' | 'shown', readonly Member[]>> = { latest: [], shown: [] };
   #nodes: { readonly from: readonly Member[]; readonly sorted: readonly Member[] } | undefined;
   #byMember: MemberInstances | undefined;
 
@@ -52,9 +54,22 @@ export class Catalog {
     return this.#registry;
   }
 
+  /**
+   * All members, for answers that do not show incarnations. It stays the same array when only those change, as they do
+   * with each change of an instance. So the cached answers about other services remain valid.
+   */
+  get members(): readonly Member[] {
+    const all = this.#cluster.members({ all: true });
+    if (all === this.#members.latest) return this.#members.shown;
+    const { shown } = this.#members;
+    const isSame = all.length === shown.length && all.every((one, i) => isAlike(one, shown[i] as Member));
+    this.#members = { latest: all, shown: isSame ? shown : all };
+    return this.#members.shown;
+  }
+
   /** All members that have not left, failed ones too. They are sorted by name, because members() has no fixed order. */
   get nodes(): readonly Member[] {
-    const from = this.#cluster.members({ all: true });
+    const from = this.members;
     if (this.#nodes?.from !== from) {
       const sorted = from.filter(({ status }) => status !== 'left').sort((a, b) => (a.name < b.name ? -1 : 1));
       this.#nodes = { from, sorted };
@@ -130,4 +145,10 @@ export class Catalog {
     this.#isOpen(registry);
     return registry;
   }
+}
+
+const SHOWN_FIELDS = ['name', 'address', 'status', 'failure', 'stalled', 'extended', 'startedAt'] as const;
+
+function isAlike(a: Member, b: Member): boolean {
+  return a === b || (SHOWN_FIELDS.every((field) => a[field] === b[field]) && bytesEqual(a.meta, b.meta));
 }

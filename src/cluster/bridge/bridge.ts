@@ -23,8 +23,8 @@ export interface RuntimeCommands {
   /** Announces that we leave. Returns whether the update was sent before the timeout. */
   leave: { args: [timeoutMs: number]; answer: boolean };
   setMeta: { args: [meta: Uint8Array, timeoutMs: number]; answer: boolean };
-  /** Replaces the offers in our row. Returns false when it has no room for them. */
-  setOffers: { args: [offers: Uint8Array]; answer: boolean };
+  /** Replaces the offers in our row. */
+  setOffers: { args: [offers: Uint8Array]; answer: undefined };
   /**
    * Sends a broadcast. Unless the options have `wantsReport`, the answer comes at once, and counts all other members as
    * unconfirmed. For a batch of messages, the answer is either one Delivery for all of them or one for each.

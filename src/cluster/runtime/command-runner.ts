@@ -196,7 +196,7 @@ export class CommandRunner {
       return (await this.#run((engine, now) => engine.leave(now), leftMs)).ok;
     },
     setMeta: async (meta, timeoutMs) => (await this.#run((engine, now) => engine.setMeta(now, meta), timeoutMs)).ok,
-    setOffers: async (offers) => this.#driver.turn((now) => this.#driver.engine.setOffers(now, offers)),
+    setOffers: async (offers) => void this.#driver.turn((now) => this.#driver.engine.setOffers(now, offers)),
     broadcast: async (data, { hasTopic = false, ...options }) => {
       const { engine } = this.#driver;
       const unconfirmed = { delivered: 0, silent: 0, unconfirmed: engine.aliveCount - 1, silentNames: [] };

@@ -1,7 +1,9 @@
 import type { Address } from '../util/address.ts';
+import { assert } from '../util/assert.ts';
 import { bytesEqual, bytesOf } from '../util/bytes.ts';
 import { HearsayError } from '../util/errors.ts';
-import { MESSAGE, META_BYTES_MAX, NAME_BYTES_MAX, STATUS } from '../wire/constants.ts';
+import { MESSAGE, META_BYTES_MAX, STATUS } from '../wire/constants.ts';
+import { offersRoom } from '../wire/offers.ts';
 import type { RoundRobin } from './detector/round-robin.ts';
 import type { LayerStep, Layers } from './layer-runner/layers.ts';
 import { type Cause, causeOf } from './membership/cause.ts';
@@ -14,9 +16,6 @@ import type { Pings } from './probe/pings.ts';
 import type { PushPull } from './sync/push-pull.ts';
 import type { Context } from './table/context.ts';
 import { markLeaving } from './table/table-fields.ts';
-
-/** The most that an alive message needs besides the member's name, metadata and offers. */
-const ALIVE_FIXED_BYTES = 128;
 
 export interface CommandParts {
   readonly context: Context;
@@ -111,11 +110,11 @@ export class Commands {
     return request;
   }
 
-  setOffers(nowMs: number, offers: Uint8Array): boolean {
+  setOffers(nowMs: number, offers: Uint8Array): void {
     const { joinBurst, self } = this.#context;
     const { direct, membership, roundRobin } = this.#parts;
-    if (offers.length > this.#offersRoom) return false;
-    if (this.#hasLeft || bytesEqual(offers, self.offers)) return true;
+    assert(offers.length <= offersRoom(self.name.length), 'the offers fit the row');
+    if (this.#hasLeft || bytesEqual(offers, self.offers)) return;
     self.offers = offers.slice();
     const seed = joinBurst.awaitedSlot(nowMs);
     joinBurst.hasWithheld ||= seed >= 0;
@@ -124,17 +123,6 @@ export class Commands {
     // because the others would ignore its accusation of an earlier incarnation.
     const first = seed >= 0 ? seed : roundRobin.ring.predecessor;
     if (first >= 0) direct.sendAlive(first);
-    return true;
-  }
-
-  /**
-   * The bytes of offers with which our alive message fits a packet, whatever metadata we set later. Without the fast
-   * profile, rows spread more slowly than maps, so there is room only for the byte that refers to the map.
-   */
-  get #offersRoom(): number {
-    const { self } = this.#context;
-    const inPacket = this.#parts.outbox.updateCapacity - ALIVE_FIXED_BYTES - META_BYTES_MAX;
-    return self.isFast ? Math.max(1, Math.min(NAME_BYTES_MAX, inPacket) - self.name.length) : 1;
   }
 
   setStalled(nowMs: number, stalled: boolean): void {

@@ -274,11 +274,11 @@ export class GossipEngine {
     return this.#parts.commands.setMeta(nowMs, meta);
   }
 
-  /** @internal Replaces the offers in our row. Returns false, and changes nothing, when the row has no room for them. */
-  setOffers(nowMs: number, offers: Uint8Array): boolean {
+  /** @internal Replaces the offers in our row. They must not exceed offersRoom(). */
+  setOffers(nowMs: number, offers: Uint8Array): void {
     this.#advance(nowMs);
     this.#parts.inbox.flush(nowMs);
-    return this.#parts.commands.setOffers(nowMs, offers);
+    this.#parts.commands.setOffers(nowMs, offers);
   }
 
   /** Spreads a payload to all members. Throws ERR_BROADCAST_TOO_LARGE, which names the limit. */

@@ -432,12 +432,12 @@ function bytesField(w: MsgpackWriter, name: Uint8Array, bytes: Uint8Array | null
 
 function startField(w: MsgpackWriter, { startedMs = 0, offers }: Pick<Alive, 'startedMs' | 'offers'>): void {
   if (startedMs === 0) return;
-  const field = Buffer.allocUnsafe(offers?.length ? offers.length + OFFERS_TRAILER_BYTES : START_BYTES);
+  const field = new Uint8Array(offers?.length ? offers.length + OFFERS_TRAILER_BYTES : START_BYTES);
   const start = field.length - START_BYTES;
-  field.writeUIntBE(startedMs, start, START_BYTES);
+  for (let i = 0; i < START_BYTES; i++) field[start + i] = (startedMs / 256 ** (START_BYTES - 1 - i)) % 256;
   if (offers?.length) {
     field.set(offers);
-    field.writeUInt16BE(offers.length, offers.length);
+    field.set([offers.length >>> 8, offers.length], offers.length);
     field[start] = (field[start] as number) | OFFERS_MARK;
   }
   w.verbatim(KEY.start).raw(field);

@@ -1,5 +1,6 @@
+import { bytesOf } from '../../core/util/bytes.ts';
 import type { OfferMap, OffersPort } from './port.ts';
-import { encodeHandover, encodeRow, HANDOVER_KEY, IN_MAP } from './row.ts';
+import { encodeHandover, encodeRow, HANDOVER_KEY, IN_MAP, isComplete } from './row.ts';
 
 /** Each new row wakes every member. So after a burst of BURST rows, we announce at most one per PAUSE_MS. */
 const PAUSE_MS = 100;
@@ -20,8 +21,8 @@ export class OwnOffers {
   /** The keys of the last complete row that readers may have, without those deleted since the move. */
   #rowKeys: Set<string> | undefined;
   #areRowsDropped = false;
-  /** True while a row is on its way to the engine, or the pause before the next one lasts. */
-  #isBusy = false;
+  /** True while the next row waits for the end of the current code, or of a pause. */
+  #isPlanned = false;
   #pausedUntilMs = Number.NEGATIVE_INFINITY;
   #cancelPause: (() => void) | undefined;
   #isEnded = false;
@@ -57,39 +58,37 @@ export class OwnOffers {
   }
 
   #announce(): void {
-    if (this.#isBusy || this.#isEnded) return;
-    const hasOffered = this.values.size > 0 || this.#rowKeys !== undefined;
-    if (hasOffered && this.#areRowsDropped) this.#move();
-    // Beside a member that drops them, rows stay empty, so that all members' digests of them agree. That member's own
-    // row makes everybody open the map.
-    const isEmpty = this.#areRowsDropped || (this.#map ? this.values.size === 0 && !this.#rowKeys : !hasOffered);
-    const row = isEmpty ? '' : this.#map ? IN_MAP : encodeRow(this.values);
-    if (row === this.#row) return;
+    if (this.#isEnded) return;
+    if (!this.#map && this.#hasOffered) {
+      const fits = bytesOf(encodeRow(this.values)).length <= this.#port.rowBytes;
+      if (!fits || this.#areRowsDropped) this.#move();
+    }
+    if (this.#isPlanned) return;
+    this.#isPlanned = true;
     const { clock } = this.#port;
     const waitMs = this.#pausedUntilMs - (BURST - 1) * PAUSE_MS - clock.now();
-    this.#isBusy = true;
-    if (waitMs > 0) this.#cancelPause = clock.after(Math.ceil(waitMs), () => this.#resume());
-    else void this.#send(row);
+    if (waitMs > 0) this.#cancelPause = clock.after(Math.ceil(waitMs), () => this.#sendRow());
+    else clock.soon(() => this.#sendRow());
   }
 
-  async #send(row: string): Promise<void> {
-    this.#pausedUntilMs = Math.max(this.#pausedUntilMs, this.#port.clock.now()) + PAUSE_MS;
-    const keys = this.#map ? undefined : new Set(this.values.keys());
-    const fits = await this.#port.setRow(row);
-    if (this.#isEnded) return;
-    if (fits && keys) this.#rowKeys = keys;
-    if (!fits) this.#move();
+  /** True when there are offers, or readers may have a row that had some. */
+  get #hasOffered(): boolean {
+    return this.values.size > 0 || this.#rowKeys !== undefined;
+  }
+
+  #sendRow(): void {
+    this.#isPlanned = false;
+    // Beside a member that drops them, rows stay empty, so that all members' digests of them agree. That member's own
+    // row makes everybody open the map.
+    const row = this.#areRowsDropped || !this.#hasOffered ? '' : this.#map ? IN_MAP : encodeRow(this.values);
+    if (row === this.#row || this.#isEnded) return;
+    if (isComplete(row)) this.#rowKeys = new Set(this.values.keys());
     this.#row = row;
-    this.#resume();
-  }
-
-  #resume(): void {
-    this.#isBusy = false;
-    this.#announce();
+    this.#pausedUntilMs = Math.max(this.#pausedUntilMs, this.#port.clock.now()) + PAUSE_MS;
+    this.#port.setRow(row);
   }
 
   #move(): void {
-    if (this.#map) return;
     const map = this.#openMap();
     this.#map = map;
     for (const [key, value] of this.values) map.own.set(key, value);

@@ -30,8 +30,9 @@ export interface OffersPort<M extends OfferMap = OfferMap> {
   readonly startedMs: number;
   readonly clock: Clock;
   members(): readonly OfferingMember[];
-  /** Announces our row. Resolves with false when it has no room for this text. */
-  setRow(row: string): Promise<boolean>;
+  /** The most bytes of a complete row of ours. */
+  readonly rowBytes: number;
+  setRow(row: string): void;
   openMap(): M;
   /** The start of the process that has written this value; undefined when the value does not say. */
   startOf(key: string, value: string): number | undefined;

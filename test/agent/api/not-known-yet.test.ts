@@ -35,12 +35,12 @@ function startAgent(sim, node) {
 }
 
 /** The first agent has just restarted, without seeds. `web` runs a service and has the KV store. */
-async function restart(seed, downMs) {
+async function restart(seed, downMs, meta = {}) {
   const sim = new Simulation({ seed });
   sim.addNode('first');
   sim.addNode('web', { seeds: ['first'] });
   sim.joinAll();
-  await sim.cluster('web').registry().register({ name: 'web', port: 80 });
+  await sim.cluster('web').registry().register({ name: 'web', port: 80, meta });
   (await fakeContext(sim.cluster('web')).kv.open()).set('limit', '1');
   sim.crash('first', { closeSockets: true });
   await sim.runAsync(downMs);
@@ -55,11 +55,18 @@ test.each([100, 1000, 20_000])('an agent that was down for %i ms answers only wh
 });
 
 test('an agent whose only peer is blocked answers 503 for services and keys, and then recovers', async () => {
-  const { sim, answers, readiness } = await restart(1, 1000);
+  // An instance of this size is in the map.
+  const { sim, answers, readiness } = await restart(1, 1000, { text: 'x'.repeat(600) });
   sim.block('web', 7000);
   expect([await answers(), readiness()]).toEqual([[2, 503, 503], 503]);
   await sim.runAsync(2000);
   expect(await answers()).toEqual([2, 1, true]);
+});
+
+test('an agent whose only peer is blocked knows the instances in its row', async () => {
+  const { sim, answers } = await restart(1, 1000);
+  sim.block('web', 7000);
+  expect(await answers()).toEqual([2, 1, 503]);
 });
 
 test('the first agent of a new cluster answers that there is nothing once nobody has come', async () => {

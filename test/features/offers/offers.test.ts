@@ -26,7 +26,7 @@ describe('offers', () => {
     await sim.runAsync(1000);
     const updates = [];
     for (const { name } of sim.up) sim.cluster(name).on('update', (member) => updates.push(member));
-    const web = await registryOf(sim, 'n0').register({ name: 'web', port: 1, meta: { text: 'x'.repeat(400) } });
+    const web = await registryOf(sim, 'n0').register({ name: 'web', port: 1, meta: { text: 'x'.repeat(350) } });
     await untilAllList(sim, 1);
     expect(Buffer.from(sim.cluster('n1').member('n0').meta).toString()).toBe(meta);
     await web.close();
@@ -81,6 +81,22 @@ describe('offers', () => {
     await sim.untilAsync(() => listed()[0] === 'new', 5000);
     await sim.runAsync(5000);
     expect(listed()).toEqual(['new']);
+  });
+
+  it('the changes of one turn arrive together, also if the program blocks afterwards', async () => {
+    const sim = joined(3, FAST);
+    const register = (port) => registryOf(sim, 'n0').register({ name: 'web', port });
+    const lengths = new Set();
+    registryOf(sim, 'n1').follow(() =>
+      queueMicrotask(() => lengths.add(registryOf(sim, 'n1').instances('web').length)),
+    );
+    const own = await Promise.all([1, 2, 3].map(register));
+    await untilAllList(sim, 3);
+    for (const one of own) one.set('critical');
+    await sim.runAsync(1);
+    sim.block('n0', 3000);
+    await sim.runAsync(200);
+    expect([...lengths]).toEqual([3, 0]);
   });
 
   it('a thousand changes of status within a second cause few updates, and the last one arrives', async () => {

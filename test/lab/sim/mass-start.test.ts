@@ -53,13 +53,13 @@ describe.for(SEEDS)('a mass start (seed %i)', SWEEP, (seed) => {
   });
 
   /** Starts members in three zones, and returns before their seed n0 sends its join list. */
-  async function beforeList() {
-    const fleet = new Fleet({ seed, members: 120, zones: 3, cores: 100 });
+  async function beforeList(members = 120) {
+    const fleet = new Fleet({ seed, members, zones: 3, cores: 100 });
     const rounds = vi.spyOn(JoinLists.prototype, 'tick');
     await fleet.startInTurn(8);
     expect(rounds).not.toHaveBeenCalled();
     rounds.mockRestore();
-    expect(fleet.sim.node('n119').engine.memberCount).toBeLessThan(100);
+    expect(fleet.sim.node(`n${members - 1}`).engine.memberCount).toBeLessThan(members - 10);
     return fleet;
   }
 
@@ -74,6 +74,18 @@ describe.for(SEEDS)('a mass start (seed %i)', SWEEP, (seed) => {
     expect(await fleet.untilAllListAll()).toBeLessThan(5000);
     expect(fleet.falseDeaths).toEqual([]);
   });
+
+  it.for(['restarts', 'leaves', 'crashes', 'falls silent'])(
+    'goes on within seconds when the seed %s',
+    async (fault) => {
+      const fleet = await beforeList(60);
+      const { sim } = fleet;
+      if (fault === 'leaves') await sim.cluster('n0').leave();
+      fleet.crash('n0', fault !== 'falls silent');
+      if (fault === 'restarts') sim.restart('n0');
+      expect(await fleet.untilAllListAll()).toBeLessThan(fault === 'falls silent' ? 8000 : 5000);
+    },
+  );
 
   // registry-4
   it('ends with all listing all when a zone is lost before its list, and returns', async () => {

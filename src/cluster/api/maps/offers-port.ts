@@ -1,6 +1,7 @@
 import { bytesOf } from '../../../core/util/bytes.ts';
 import type { Clock } from '../../../core/util/clock.ts';
 import { SERVICES_MAP } from '../../../core/wire/map-notes.ts';
+import { offersRoom } from '../../../core/wire/offers.ts';
 import type { MapOptions } from '../../../features/maps/map-options.ts';
 import { KEPT_MS, Offers } from '../../../features/offers/offers.ts';
 import { decodeRecord, INSTANCES_MAX, KEY_BYTES_MAX, RECORD_BYTES_MAX } from '../../../features/registry/record.ts';
@@ -33,8 +34,10 @@ export function openOffers(cluster: OffersNode, bridge: Bridge, clock: Clock): C
     startedMs: cluster.self.startedAt ?? 0,
     clock,
     members: () => bridge.members(),
+    // Without the fast profile, a row spreads more slowly than a map.
+    rowBytes: bridge.member(cluster.name)?.isRepaired ? offersRoom(bytesOf(cluster.name).length) : 0,
     // The call fails only when the node has ended, and its offers with it.
-    setRow: (row) => bridge.call('setOffers', bytesOf(row)).catch(() => true),
+    setRow: (row) => void bridge.call('setOffers', bytesOf(row)).catch(() => undefined),
     // An operator's request may have opened it.
     openMap: () => cluster.map(SERVICES_MAP, cluster.mapNames().includes(SERVICES_MAP) ? undefined : OPTIONS),
     startOf: (key, value) => decodeRecord(key, value)?.bootMs,

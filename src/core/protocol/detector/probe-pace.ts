@@ -7,6 +7,8 @@ import { BURST } from '../table/join-burst.ts';
 const CALM_PERIODS = 5;
 /** An idle member runs only one out of this many protocol periods, and skips the others. */
 export const IDLE_PERIODS = 4;
+/** The first members of a join list ping their seed in every period. All further ones are idle, to spare the seed. */
+const EAGER_JOINERS = 64;
 
 /**
  * Schedules the protocol periods (protocol §11.2). In a quiet cluster, a member of the fast profile becomes idle and
@@ -47,13 +49,15 @@ export class ProbePace {
   next(nowMs: number, lateMs: number): boolean {
     const { awareness, config, prng, members, self, unverified } = this.#context;
     const periodMs = scaledProbeIntervalMs(config.probeIntervalMs, awareness.score);
+    const { joinBurst } = this.#context;
+    const isLateJoiner = joinBurst.phase(nowMs) === BURST.listAwaited && joinBurst.rank > EAGER_JOINERS;
     const wasIdle = this.#isIdle;
     this.#isIdle =
       self.isFast &&
       awareness.score === 0 &&
       !unverified.isFlooded &&
       members.hasTargets &&
-      (nowMs - this.#activeMs >= CALM_PERIODS * periodMs || this.#context.joinBurst.phase(nowMs) === BURST.listAwaited);
+      (nowMs - this.#activeMs >= CALM_PERIODS * periodMs || isLateJoiner);
     let periods = 1;
     // Many members may have started together. Giving the first idle interval a random length desynchronizes them.
     if (this.#isIdle) periods = wasIdle ? IDLE_PERIODS : 1 + prng.below(IDLE_PERIODS);

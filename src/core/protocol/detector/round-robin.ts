@@ -90,10 +90,12 @@ export class RoundRobin {
 
   /** The system reports that packets to this address do not arrive. */
   onUnreachable(nowMs: number, address: Address): void {
+    const { joinBurst, members } = this.#parts.context;
+    const seed = this.#seedPing?.slot;
+    if (seed !== undefined && sameEndpoint(members.address(seed), address)) joinBurst.onGone(nowMs, seed);
     for (let i = 0; i < this.probes.size; i++) {
       const probe = this.probes.at(i);
-      if (probe.isSameProcess && sameEndpoint(this.#parts.context.members.address(probe.slot), address))
-        probe.onUnreachable(nowMs);
+      if (probe.isSameProcess && sameEndpoint(members.address(probe.slot), address)) probe.onUnreachable(nowMs);
     }
   }
 
@@ -108,8 +110,14 @@ export class RoundRobin {
    */
   #pingSeed(nowMs: number, slot: number): void {
     this.#seedPing ??= new Ping(this.#parts, slot, () => this.#endSeedPing());
-    if (this.#seedPingsSent++ < SEED_PINGS_MAX) this.#seedPing.send(false);
-    else this.#parts.context.joinBurst.onGone(nowMs, slot);
+    const { context, direct } = this.#parts;
+    if (this.#seedPingsSent++ >= SEED_PINGS_MAX) {
+      context.joinBurst.onGone(nowMs, slot);
+      return;
+    }
+    // A new process of the seed has lost the list. It refutes our row of it, and the outdated suspicion gets us its own.
+    this.#seedPing.sendAlone('alive');
+    direct.sendSuspect(slot, 0, context.self.name);
   }
 
   #endSeedPing(): void {

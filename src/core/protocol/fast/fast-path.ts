@@ -123,6 +123,8 @@ export class FastPath implements UrgentPath {
   }
 
   onMemberChange(nowMs: number, slot: number): void {
+    const { joinBurst, members } = this.#context;
+    if (joinBurst.batch && members.isSelf(slot) && members.status(slot) === STATUS.left) this.lists.hurry(nowMs);
     if (!this.leaders.onMemberChange(slot) || !this.#isOn) return;
     this.leaders.update();
     if (this.leaders.isLeader) this.#twoHop.resendDeaths(nowMs);

@@ -143,8 +143,15 @@ export class JoinLists {
     if (this.#forSlice.size > before) this.#plan(nowMs, Math.max(PAUSE_MS, this.#notifiedMs + REPEAT_MS - nowMs));
   }
 
+  /** Sends the next list at once. Call this when we leave. */
+  hurry(nowMs: number): void {
+    this.#dueMs = nowMs;
+    this.#schedule(nowMs);
+  }
+
   /** Begins a round when it is time. */
   tick(nowMs: number): void {
+    if (!this.#isScheduled) return;
     this.#isScheduled = false;
     const { members, scope, timers } = this.#context;
     const busyMs =

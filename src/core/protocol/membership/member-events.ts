@@ -27,6 +27,7 @@ export class MemberEvents {
     if (isGone(prevStatus)) this.#count('join', slot);
     else if (isRestart(flags)) {
       // The process has restarted before its failure was detected. Report the crash first, and then the join.
+      this.#context.joinBurst.onGone(this.#context.timers.nowMs, slot);
       stats.memberEvents.dead++;
       stats.membersCrashed++;
       if (this.#wanted.dead)

@@ -44,6 +44,8 @@ const SHED_PAUSE_MS = 5000;
 const AWAITED_MS = 5000;
 /** When the join list that we await is lost, the first exchange follows after a random 1 to 2 x LIST_LOST_MS. */
 const LIST_LOST_MS = 2000;
+/** That time is shorter for the first members of the list: this much for each member before us. */
+const LIST_LOST_RANK_MS = 10;
 
 /** The outcome of an exchange: the error if it failed, and the number of alive members before it. */
 export type ExchangeReport = (nowMs: number, error: string | undefined, aliveBefore: number) => void;
@@ -213,7 +215,7 @@ export class PushPull {
 
   /** Plans exchanges with other members soon, because the join list that we awaited will not come. */
   planWithoutList(nowMs: number): void {
-    this.planRepairExchanges(nowMs, LIST_LOST_MS);
+    this.planRepairExchanges(nowMs, Math.min(LIST_LOST_MS, LIST_LOST_RANK_MS * (10 + this.#context.joinBurst.rank)));
   }
 
   /** Called when a join list has arrived. Schedules one exchange for the time when the join burst should be over. */

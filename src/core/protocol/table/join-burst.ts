@@ -66,6 +66,8 @@ export class JoinBurst {
   batch: JoinBatch | undefined;
   /** True when only our seed has been told of a change of our row, so that its join list should include that. */
   hasWithheld = false;
+  /** How many members have joined before us in the batch whose list we await. */
+  rank = 0;
   readonly #members: TableView;
   readonly #listener: JoinBurstListener;
   #settledMs = Number.NEGATIVE_INFINITY;
@@ -118,6 +120,7 @@ export class JoinBurst {
    */
   awaitList(nowMs: number, from: Address, before: number): void {
     this.#from = from;
+    this.rank = before;
     this.expectLists(nowMs, before);
   }
 
@@ -142,7 +145,7 @@ export class JoinBurst {
     if (isOutdated) this.#listener.onOwnRowOutdated();
   }
 
-  /** Call this when a member has failed, left or stopped answering. */
+  /** Call this when a member has failed, left, restarted or stopped answering. */
   onGone(nowMs: number, slot: number): void {
     if (this.#from === undefined || nowMs >= this.expectedMs) return;
     if (!sameEndpoint(this.#members.address(slot), this.#from)) return;
