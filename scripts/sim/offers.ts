@@ -38,13 +38,13 @@ class OffersTrial {
     const sim = this.#sim;
     sim.joinAll();
     for (const name of this.#names) this.#open(name);
-    sim.network.options.loss = this.#pick([0, 0.03, 0.15]);
+    sim.network.options = { ...sim.network.options, loss: this.#pick([0, 0.03, 0.15]) };
     for (let step = 0; step < STEPS && !this.#problem; step++) {
       await (this.#random.below(25) === 0 ? this.#fault() : this.#change());
       await sim.runAsync(this.#pick([0, 1, 10, 100, 300]));
     }
     this.#heal?.();
-    sim.network.options.loss = 0;
+    sim.network.options = { ...sim.network.options, loss: 0 };
     for (let ms = 0; ms < AGREE_MS && this.#difference(); ms += 250) await sim.runAsync(250);
     const problem = this.#problem ?? this.#difference();
     for (const { name } of sim.up) sim.crash(name);

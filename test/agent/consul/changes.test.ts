@@ -12,6 +12,8 @@ async function start(members = 1) {
   const sim = joined(members, { seed: 1, profile: 'fast' });
   const agent = await simulatedAgent(sim, 'n0');
   for (const Name of ['web', 'db']) await agent.put('agent/service/register', { Name, Port: 80, Check });
+  // Delivers the events of the start.
+  await sim.runAsync(100);
   /** Whether a change wakes a blocking query. */
   const wakes = async (line: string, change: () => Promise<unknown>) => {
     const watch = await agent.watch(line);
@@ -34,6 +36,14 @@ test('the index of catalog/services grows when an instance comes, changes or goe
   expect(await after('service/deregister/web-2')).toBe(true);
   expect(await after('service/deregister/db')).toBe(true);
   expect(await agent.json('catalog/services')).toEqual({ web: [] });
+});
+
+test('a change of an instance raises an incarnation, but leaves the cached members valid', async () => {
+  const { agent, wakes } = await start();
+  const [{ members }, { incarnation }] = [agent.catalog, agent.cluster.self];
+  expect(await wakes('catalog/nodes', () => agent.put('agent/check/fail/service:web'))).toBe(false);
+  expect(agent.cluster.self.incarnation).toBeGreaterThan(incarnation);
+  expect(agent.catalog.members).toBe(members);
 });
 
 test.each(['health/service/db', 'health/checks/db', 'catalog/service/db'])(

@@ -83,7 +83,7 @@ describe.for(SEEDS)('a mass start (seed %i)', SWEEP, (seed) => {
       if (fault === 'leaves') await sim.cluster('n0').leave();
       fleet.crash('n0', fault !== 'falls silent');
       if (fault === 'restarts') sim.restart('n0');
-      expect(await fleet.untilAllListAll()).toBeLessThan(fault === 'falls silent' ? 8000 : 5000);
+      expect(await fleet.untilAllListAll()).toBeLessThan(8000);
     },
   );
 

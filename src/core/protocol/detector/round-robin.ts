@@ -115,9 +115,9 @@ export class RoundRobin {
       context.joinBurst.onGone(nowMs, slot);
       return;
     }
-    // A new process of the seed has lost the list. It refutes our row of it, and the outdated suspicion gets us its own.
+    // A new process of the seed has lost the list. It refutes our row of it, and its alive message then shows the restart.
     this.#seedPing.sendAlone('alive');
-    direct.sendSuspect(slot, 0, context.self.name);
+    direct.requestAlive(slot);
   }
 
   #endSeedPing(): void {

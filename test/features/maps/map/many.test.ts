@@ -59,7 +59,9 @@ it('100 maps open 32 exchanges at a time with a member that is blocked, and catc
 
 it('an idle registry starts no exchanges, and a member without it is not taken for a holder', async () => {
   const { sim, clusters, start } = await programs(['a', 'b', 'c']);
-  for (const cluster of clusters) await cluster.registry().register({ name: 'web', port: 80 });
+  // Instances of this size are in the map.
+  const meta = { text: 'x'.repeat(600) };
+  for (const cluster of clusters) await cluster.registry().register({ name: 'web', port: 80, meta });
   await sim.runAsync(15_000);
   const exchange = vi.spyOn(Replica.prototype, 'exchange');
   await sim.runAsync(60_000);
