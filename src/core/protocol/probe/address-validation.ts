@@ -101,7 +101,9 @@ export class AddressValidation {
       from.changeCount = members.changeCount;
       return;
     }
-    const isBurst = this.#context.joinBurst.phase(nowMs) >= BURST.batched;
+    // A newcomer that requests our alive message (see DirectUpdates) may await a list that our previous process has lost.
+    const isRequest = this.#record.of(codec, first + count - 1).kind === MESSAGE.suspect && count === 2;
+    const isBurst = !isRequest && this.#context.joinBurst.phase(nowMs) >= BURST.batched;
     let left = ANSWERS_MAX;
     for (let i = first, isUnverified = false; i < first + count; i++) {
       const record = this.#record.of(codec, i);
