@@ -178,11 +178,6 @@ export class MultiRegister extends Part {
     return siblings.length > 0;
   }
 
-  /** @internal Extracts the register's value from a record's payload. */
-  static valueIn(payload: Uint8Array): Uint8Array | undefined {
-    return decodeSibling(payload)?.value;
-  }
-
   #keysOf(siblings: readonly Sibling[]): Uint8Array[] {
     return keysAt(
       this.store,

@@ -91,7 +91,7 @@ export class FastPath implements UrgentPath {
     if (urgency === URGENCY.joinOwn) return this.lists.take(nowMs, slot);
     const { joinBurst, scope, self } = this.#context;
     // Our next join list will have the member's row of that moment.
-    if (joinBurst.batch?.slots.has(slot)) return true;
+    if (joinBurst.batch?.newcomers.has(slot)) return true;
     // Returning true would stop the join from being passed on. A zone's relay never does that: it must forward every
     // join to the other zones, even if other members already announce it within the relay's zone.
     if (urgency !== URGENCY.joinPassedOn || scope.isRelay || !self.isFast) return false;

@@ -29,8 +29,8 @@ const ROUND_SHARE = 5;
  */
 const JOIN_MS = 20;
 /**
- * An overloaded seed extends that deadline to this much for each member, ms. Otherwise the lists would slow the starts
- * down, and slower starts would cause more lists.
+ * An overloaded seed extends that deadline to this much for each member, ms, unless clusters are merging. Otherwise the
+ * lists would slow the starts down, and slower starts would cause more lists.
  */
 const BUSY_MEMBER_MS = 40;
 /** An overloaded seed takes this many recent joins for a burst, because its machine cannot start members faster. */
@@ -69,6 +69,7 @@ export class JoinLists {
   /** The number of recent joins through us, and the slots of the joiners that we have not announced yet. */
   readonly #joins = new RecentCount();
   readonly #own = new Set<number>();
+  readonly #newcomers = new Set<number>();
   /** When the latest member of a join burst joined through us. */
   #joinedMs = Number.NEGATIVE_INFINITY;
   #quietMs = QUIET_MS;
@@ -112,16 +113,17 @@ export class JoinLists {
     if (!this.isPossible) return false;
     this.#joins.note(nowMs);
     const isOver = this.#own.size === 0 && nowMs >= this.#joinedMs + BURST_MS;
-    const least = this.#context.timers.isOverloaded ? BUSY_JOINS_MIN : BURST_JOINS_MIN;
+    const { joinBurst, members, timers } = this.#context;
+    const least = timers.isOverloaded && joinBurst.isLoneJoin ? BUSY_JOINS_MIN : BURST_JOINS_MIN;
     if (isOver && !this.#joins.isMany(nowMs, 0, least)) return false;
     const isFirst = nowMs >= this.#joinedMs + QUIET_MS_MAX;
     this.#quietMs = isFirst ? QUIET_MS : Math.max(this.#quietMs, 3 * (nowMs - this.#joinedMs));
     this.#joinedMs = nowMs;
-    const { joinBurst, members } = this.#context;
     this.#own.add(slot);
+    if (joinBurst.isLoneJoin) this.#newcomers.add(slot);
     joinBurst.batch = {
       size: this.#own.size,
-      slots: this.#own,
+      newcomers: this.#newcomers,
       slotsBefore: joinBurst.batch?.slotsBefore ?? members.slotsEnd,
     };
     this.#plan(nowMs, Math.min(this.#quietMs, QUIET_MS_MAX));
@@ -154,8 +156,8 @@ export class JoinLists {
     if (!this.#isScheduled) return;
     this.#isScheduled = false;
     const { members, scope, timers } = this.#context;
-    const busyMs =
-      timers.isOverloaded && this.#own.size > 0 ? Math.min(BUSY_MEMBER_MS * members.count, ROUND_MS_MAX) : 0;
+    const isBusy = timers.isOverloaded && this.#own.size > 0 && this.#newcomers.size === this.#own.size;
+    const busyMs = isBusy ? Math.min(BUSY_MEMBER_MS * members.count, ROUND_MS_MAX) : 0;
     const atMs = Math.min(this.#dueMs, Math.max(this.#latestMs, this.#plannedMs + busyMs));
     if (nowMs < atMs || this.#running > 0) {
       this.#schedule(Math.max(nowMs + REPEAT_MS / 5, atMs));
@@ -165,6 +167,7 @@ export class JoinLists {
     const own = this.#living(this.#own);
     const slots = this.#living(new Set([...this.#own, ...this.#forSlice]));
     this.#own.clear();
+    this.#newcomers.clear();
     this.#context.joinBurst.batch = undefined;
     this.#forSlice.clear();
     this.#notifiedMs = nowMs;

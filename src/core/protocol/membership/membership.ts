@@ -100,6 +100,7 @@ export class Membership {
   /** Reserves capacity before merging a list of `nodes` states: for the new members, and for the updates about them. */
   expect(nodes: number, source: number): void {
     const unknown = nodes - this.#context.members.count;
+    this.#context.joinBurst.isLoneJoin = nodes === 1;
     reserveTable(this.#context, nodes);
     if (!isBulk(source) && unknown > 0) this.#queue.expect(unknown);
   }

@@ -174,13 +174,13 @@ export class SyncRows {
 
   /**
    * Encodes these rows as blocks, as many as fit into a message. While the table is flooded with spoofed members (see
-   * UnverifiedMembers), it leaves out all unverified members. It also leaves out the members of our next join list,
+   * UnverifiedMembers), it leaves out all unverified members. It also leaves out the newcomers of our next join list,
    * because the receiver's neighbours would otherwise fetch them from it, one after the other.
    */
   *encode(wanted: Uint32Array, version: number, blockRows = BLOCK_ROWS): SlicedTask<Uint8Array[]> {
     const { joinBurst, kernels, stats, unverified } = this.#context;
     let slots = unverified.isFlooded ? yield* chosen(wanted, (slot) => !unverified.isUnverified(slot)) : wanted;
-    const pending = joinBurst.batch?.slots;
+    const pending = joinBurst.batch?.newcomers;
     if (pending) slots = slots.filter((slot) => !pending.has(slot));
     const { delta } = kernels.sync;
     const blocks: Uint8Array[] = [];

@@ -42,7 +42,8 @@ export function readsJoinLists(ext: number): boolean {
 /** Members that have joined through us and that nobody else knows yet. */
 export interface JoinBatch {
   readonly size: number;
-  readonly slots: ReadonlySet<number>;
+  /** Those of them that have joined alone. The others come from a cluster that is merging with ours. */
+  readonly newcomers: ReadonlySet<number>;
   /** All members that we knew when the batch began have slots below this one. */
   readonly slotsBefore: number;
 }
@@ -64,6 +65,8 @@ export class JoinBurst {
   expectedMs = Number.NEGATIVE_INFINITY;
   /** The new members that our next join list will announce. Only JoinLists, a part of the fast profile, sets this. */
   batch: JoinBatch | undefined;
+  /** True when the state that is being merged, or was merged last, has only its sender. */
+  isLoneJoin = false;
   /** True when only our seed has been told of a change of our row, so that its join list should include that. */
   hasWithheld = false;
   /** How many members have joined before us in the batch whose list we await. */
