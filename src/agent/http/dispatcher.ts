@@ -41,6 +41,8 @@ export class Dispatcher {
   readonly #onFault: DispatcherSetup['onFault'];
   /** The number of open requests and viewers, by client address. Clients on this machine are not counted. */
   readonly #busy = new Map<string, number>();
+  /** The open GET requests that needed authorization, such as streams: the function that cuts each, and its token. */
+  readonly #readers = new Map<() => void, string | undefined>();
 
   constructor({ routes, channels, gate, limits, onFault }: DispatcherSetup) {
     this.limits = limits;
@@ -50,8 +52,11 @@ export class Dispatcher {
     this.#onFault = onFault;
   }
 
-  /** Routes and authorizes a request before its body is read. Throws an HttpError when the request is refused. */
-  begin(head: RequestHead): Exchange {
+  /**
+   * Routes and authorizes a request before its body is read. Throws an HttpError when the request is refused. `cut`
+   * closes its connection.
+   */
+  begin(head: RequestHead, cut: () => void): Exchange {
     const { path, query } = split(head);
     if (this.channels.has(path)) {
       throw new HttpError(426, `${path} is a WebSocket: connect to it, as a browser does.`, { upgrade: 'websocket' });
@@ -62,11 +67,21 @@ export class Dispatcher {
     if (Number(head.headers['content-length'] ?? 0) > this.limits.bodyBytes) throw tooLarge(this.limits.bodyBytes);
     const release = this.#occupy(from, this.#gate.clientOf(head));
     const { method, headers } = head;
+    if (method === 'GET' && route.access !== 'open' && from !== 'socket')
+      this.#readers.set(cut, this.#gate.tokenOf(head));
     return {
       run: (body, caller) =>
         this.#run(route, { method, path, params, query: new URLSearchParams(query), headers, body, from, caller }),
-      end: release,
+      end: () => {
+        this.#readers.delete(cut);
+        release();
+      },
     };
+  }
+
+  /** Cuts the streams and blocking queries whose token is no longer valid. Writes finish, since one may be the reload. */
+  cutUnauthorized(): void {
+    for (const [cut, token] of this.#readers) if (!this.#gate.stillAllows(token)) cut();
   }
 
   /** Decides whether a request may upgrade to a WebSocket. */

@@ -88,9 +88,7 @@ export class HttpGate {
   /** Throws an HttpError when the request is not authorized. */
   check(head: RequestHead, from: HttpRequest['from'], access: Route['access']): void {
     if (access === 'open' || from === 'socket') return;
-    // If the agent has no tokens, ignore the client's. As in Consul without ACLs, a token left in a client's settings
-    // then does no harm and grants nothing.
-    const token = this.#tokens.length > 0 ? tokenOf(head.headers) : undefined;
+    const token = this.tokenOf(head);
     if (token === undefined) this.#checkWithoutToken(head, from, access);
     else if (!this.#isValid(token)) throw unauthorized(`This token is not valid. ${this.#whereTokensAre()}`);
     else if (access !== 'read' && from === 'network' && !this.#access.allowsRemoteWrite) {
@@ -99,6 +97,19 @@ export class HttpGate {
         'Remote clients have read-only access. To allow writes, start the agent with --allow-remote-write.',
       );
     }
+  }
+
+  /**
+   * If the agent has no tokens, the client's is ignored. As in Consul without ACLs, a token left in a client's settings
+   * then does no harm and grants nothing.
+   */
+  tokenOf({ headers }: RequestHead): string | undefined {
+    return this.#tokens.length > 0 ? tokenIn(headers) : undefined;
+  }
+
+  /** Whether a request that was authorized earlier, with this result of tokenOf(), may go on. */
+  stillAllows(token: string | undefined): boolean {
+    return token === undefined ? this.#tokens.length === 0 : this.#isValid(token);
   }
 
   #checkWithoutToken({ headers }: RequestHead, from: HttpRequest['from'], access: Route['access']): void {
@@ -154,7 +165,7 @@ function digest(token: string): Uint8Array {
 }
 
 /** Returns the request's token: a bearer token, or one in the form that Consul's clients send. */
-function tokenOf(headers: RequestHead['headers']): string | undefined {
+function tokenIn(headers: RequestHead['headers']): string | undefined {
   const bearer = /^Bearer +(\S+) *$/i.exec(headers['authorization'] ?? '')?.[1];
   if (bearer !== undefined) return bearer;
   if (headers['authorization'] !== undefined) return '';

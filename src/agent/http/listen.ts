@@ -68,7 +68,11 @@ export async function listen(options: ListenOptions): Promise<HttpServer> {
     addresses: served,
     publish: (path, text) => server.publish(path, text),
     viewers: (path) => server.viewers(path),
-    replaceTokens: (tokens) => gate.replaceTokens(tokens),
+    replaceTokens: (tokens) => {
+      const isNarrowed = gate.replaceTokens(tokens);
+      if (isNarrowed) dispatcher.cutUnauthorized();
+      return isNarrowed;
+    },
     renewCertificate: () => renewal?.renew() ?? false,
     close: (deadlineMs) => {
       renewal?.end();

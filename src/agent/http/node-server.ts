@@ -136,7 +136,7 @@ export class NodeServer implements ServerFace {
       else this.#queues.delete(socket);
     });
     try {
-      const exchange = this.#dispatcher.begin(head);
+      const exchange = this.#dispatcher.begin(head, () => response.destroy());
       end = exchange.end;
       const body = hasBody(head) ? await this.#bodyOf(request) : EMPTY;
       // Use then() instead of await. Thousands of requests may wait for an answer, and each suspended async call would

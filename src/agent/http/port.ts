@@ -87,7 +87,7 @@ export interface HttpServer {
   publish(path: string, text: string): void;
   /** How many viewers a path has. */
   viewers(path: string): number;
-  /** Replaces the valid tokens. */
+  /** Replaces the valid tokens, and cuts the open reads that lose their access. Returns true if a viewer may have too. */
   replaceTokens(tokens: readonly string[]): boolean;
   /**
    * Reloads the certificate if its files have changed, and returns true if so. Throws when the new certificate is

@@ -176,7 +176,7 @@ export class UwsServer implements ServerFace {
     const { limits } = this.#dispatcher;
     const client = new Client(response, head, limits.stallMs);
     try {
-      const { run, end } = this.#dispatcher.begin(head);
+      const { run, end } = this.#dispatcher.begin(head, () => response.close());
       this.#clients.add(client);
       client.onEnd(() => {
         end();

@@ -10,7 +10,7 @@ import { HTTP_LIMITS } from '../../../src/agent/http/limits.ts';
 import { type ListenOptions, listen } from '../../../src/agent/http/listen.ts';
 import type { Channel, HttpRequest, HttpServer, Route, Viewer } from '../../../src/agent/http/port.ts';
 import { suiteFolder } from '../../helpers/folders.ts';
-import { ask, open, RawClient, Signal, TestViewer } from './client.ts';
+import { ask, open, type Question, RawClient, Signal, TestViewer } from './client.ts';
 
 const LARGE = Buffer.alloc(3 << 20, 'abcdefgh');
 
@@ -57,6 +57,9 @@ export function httpServerContract(name: string, choice: Pick<ListenOptions, 'se
         throw new HttpError(409, 'Not now. Try again later.');
       }),
       route('GET', '/numbers', ({ caller }) => ({ status: 200, body: countUntil(caller.signal) })),
+      { ...route('GET', '/feed', ({ caller }) => ({ status: 200, body: countUntil(caller.signal) })), access: 'read' },
+      { ...route('GET', '/watch', async () => text(await late.promise)), access: 'read' },
+      { ...route('PUT', '/reload', () => text(String(server.replaceTokens(['last'])))), access: 'write' },
       route('GET', '/line', ({ caller }) => ({ status: 200, body: largeUntil(caller.signal) })),
       route('GET', '/zeros', () => ({ status: 200, body: endlessZeros() })),
     ];
@@ -270,6 +273,31 @@ export function httpServerContract(name: string, choice: Pick<ListenOptions, 'se
         'PUT /change',
         'PUT /change',
       ]);
+    });
+
+    test('a stream or a blocking query is cut when its token is removed, and the others go on', async () => {
+      const withToken = (token: string) => ({ headers: { authorization: `Bearer ${token}` } });
+      const codeOf = ({ code }: NodeJS.ErrnoException) => code;
+      const feed = async (question: Question) => {
+        const response = await open(server, '/feed', question);
+        return { response, end: once(response.resume(), 'end').catch(codeOf) };
+      };
+      const [anonymous, local] = [await feed({}), await feed({ isLocal: true })];
+      server.replaceTokens(['old', 'new']);
+      expect(await anonymous.end).toBe('ECONNRESET');
+
+      const [old, kept] = [await feed(withToken('old')), await feed(withToken('new'))];
+      began = new Signal();
+      const watch = ask(server, '/watch', withToken('old')).catch(codeOf);
+      await began.promise;
+      server.replaceTokens(['new']);
+      expect([await old.end, await watch]).toEqual(['ECONNRESET', 'ECONNRESET']);
+      await ask(server, '/echo/a');
+      expect(requests.map(({ caller }) => caller.hasGone)).toEqual([true, false, true, false, true, false]);
+
+      expect(await ask(server, '/reload', { method: 'PUT', ...withToken('new') })).toMatchObject({ text: 'true' });
+      expect(await kept.end).toBe('ECONNRESET');
+      local.response.destroy();
     });
 
     test('a viewer is refused when it belongs to a foreign page, and let in with a token among its protocols', async () => {
