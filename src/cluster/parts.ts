@@ -150,8 +150,8 @@ export class ClusterParts {
       clock,
       isSelf: (name) => name === this.requireBridge().hello.name,
       greet: (name) => {
-        // A member takes our datagrams only once it has asked for our clock. An exit cannot wait for that if the engine
-        // runs on this thread, so the member is made to ask in advance.
+        // A member accepts our datagrams only after it has asked for our clock. An inline engine cannot answer that
+        // while the process exits, so its last datagrams would be dropped. A greeting makes the member ask now.
         if (this.bridge?.isInline) callLayer(this.layers, 'messages', 'greet', name).catch(() => undefined);
       },
     });
@@ -170,7 +170,7 @@ export class ClusterParts {
         this.sendRouter.onMemberChange(member.name);
         this.calls.onMemberChange(member);
         if (member.status > STATUS.suspect) this.leavers.onGone(member.name);
-        // The first publish() may come while this member is away.
+        // A death creates the PubSub, so that a later first publish() knows that this member misses its messages.
         (member.status === STATUS.dead && !this.stopping ? this.pubSub : this.openPubSub)?.onMemberChange(member);
         this.shards.onMemberChange(member);
         this.offers?.onMemberChange(member);

@@ -76,7 +76,8 @@ export class NodeServer implements ServerFace {
     server.on('upgrade', (request, socket, rest) =>
       this.#upgrade(headOf(request, isLocalSocket), request, socket, rest),
     );
-    // The listener stays. A later error is a failed accept(), after which the server goes on listening.
+    // Keep the listener, so that a later error does not end the agent. It is a failed accept(), which the server
+    // survives.
     await new Promise<void>((resolve, reject) => {
       server.on('error', reject).listen({ ...endpoint, backlog: BACKLOG }, resolve);
     });

@@ -50,7 +50,7 @@ export async function tieToKeys(
   const path = historyPath(base);
   const first = await cluster.keys.list();
   const keys = first.map(base64Of);
-  // The empty text stands for a cluster without keys, or one that is getting its first.
+  // Record "no key" as the key '', so that a cluster that is getting its first key still shares one with its past.
   if (keys.length === 0 || settings.verifyIncoming === false) keys.push('');
   if (unseenKeys(base, keys).length === keys.length) {
     if (DATA.some((name) => existsSync(join(folder, name))))

@@ -9,7 +9,7 @@ import type { Bridge, RuntimeSink } from './bridge.ts';
 export interface Attachment {
   readonly settings: ClusterSettings;
   readonly clock: Clock;
-  /** `clock` stops with the node, and this one times the entries of a shutdown, which may follow that. */
+  /** Timers that outlive the node. A shutdown needs them for the entries that it closes after `clock` has stopped. */
   readonly lastingClock: Timers;
   readonly logger?: Logger | undefined;
   readonly openBridge: (sink: RuntimeSink) => Bridge;

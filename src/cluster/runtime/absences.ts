@@ -20,7 +20,7 @@ const ANSWER_MS = 3000;
 /** In a larger cluster, a returning member would get too many questions. Each return is a gap there. */
 const ASKING_MEMBERS_MAX = 512;
 const ABSENCES_MAX = 1024;
-/** The answer that rules a gap out. */
+/** A member's answer that we have missed none of its broadcasts, so that the program needs no gap. */
 const NOTHING_MISSED = 1;
 
 export interface AbsencesPort extends LayerCaller {
@@ -74,7 +74,7 @@ export class Absences {
   #turnoverMs = Number.NEGATIVE_INFINITY;
   /** When the program first subscribed, or all its subscriptions last got a gap. Earlier losses need none. */
   #informedMs: number | undefined;
-  /** The returns of this turn. */
+  /** The members that have come back in this turn of the event loop. The layer `topics` gets them in one call. */
   readonly #returns: Return[] = [];
 
   constructor(port: AbsencesPort) {
@@ -173,7 +173,10 @@ export class Absences {
     if (isLate) this.#gap('partition');
   }
 
-  /** A member asks only if it knows of its absence, and only about our own broadcasts. So it gets a check too. */
+  /**
+   * Has the layer `topics` send a check to a member that is back. Its own question is not enough: it asks only if it
+   * knows that it was away, and only about our own broadcasts.
+   */
   #noteReturn(one: Return): void {
     if (this.#returns.push(one) > 1) return;
     // The call fails only when the node has stopped.

@@ -69,7 +69,10 @@ export class Namesake {
     this.#cancel?.();
   }
 
-  /** Tells the younger process of this one, and then asks for the news of its end, which no gossip brings here. */
+  /**
+   * Exchanges state with the younger process, which thereby learns of this one and ends. The further exchanges are with
+   * another member, because gossip about our name goes to the younger process's address.
+   */
   #exchange(left: number): void {
     this.#later(() => {
       const address = this.#uninformed ?? this.#port.witness();

@@ -44,7 +44,7 @@ export function readSeeds(given: unknown): SourceResult & { readonly lookUp: See
   const written = new Map<string, string>();
   const seeds = (problems.length > 0 ? [] : (given as string[])).map((seed, i) => {
     const short = shownSeed(seed);
-    // Two commands may begin with the same word.
+    // A command is shown as its first word. If another command has the same one, a number tells them apart.
     const shown = (written.get(short) ?? seed) === seed ? short : `${short} (${i + 1})`;
     written.set(shown, seed);
     return shown;

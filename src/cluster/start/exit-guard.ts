@@ -74,7 +74,10 @@ class ExitGuard {
     if (this.#isNeeded) emitter.on('removeListener', this.#update).on('newListener', this.#updateSoon);
   };
 
-  /** The new listener is not added yet, and Node stops watching a signal that has no listener for a moment. */
+  /**
+   * Waits a tick, because 'newListener' comes before the listener is added. If ours were removed at once, the signal
+   * would have none for a moment, and Node would stop watching it.
+   */
   readonly #updateSoon = (event: Cause): void => {
     if (this.#listeners.has(event)) process.nextTick(this.#update);
   };
@@ -110,9 +113,9 @@ class ExitGuard {
     atNextTurn(() => {
       this.retire();
       if (cause !== 'uncaughtException') dieOf(cause);
-      // They have had this error already.
+      // The monitors have seen this error already, and would see it again when it is rethrown.
       process.removeAllListeners('uncaughtExceptionMonitor');
-      // For a rejection, Node shows the program's source line, and for a throw it shows ours.
+      // Raise the error as a rejection if possible. Node then prints the program's source line, and after a throw ours.
       if (error instanceof Error && process.listenerCount('unhandledRejection') === 0) {
         void Promise.reject(error);
         atNextTurn(() => rethrow(error));
@@ -124,7 +127,7 @@ class ExitGuard {
 function dieOf(signal: NodeJS.Signals): never {
   finishWrites();
   process.kill(process.pid, signal);
-  // Process 1 ignores the signal.
+  // This is reached only by process 1, as in a container, which the system does not end by such a signal.
   process.exit(128 + constants.signals[signal]);
 }
 

@@ -103,7 +103,7 @@ export class Calls {
   /** Once set, new requests fail with this reason. */
   #ending: string | undefined;
   #onQuiet: (() => void) | undefined;
-  /** True after flushed(): messages have no time to wait for a blocked program. */
+  /** True once this member is leaving. Messages then stop waiting for a blocked receiver, and are handed back. */
   #isFlushing = false;
 
   constructor(host: CallsPort) {

@@ -510,7 +510,7 @@ export class GossipEngine {
     return this.#parts.members.info(this.#parts.members.selfSlot);
   }
 
-  /** Whose our name is. If another process has kept it, this also probes that process again. */
+  /** Says whether this process owns its name. If another process has it, this also probes that process again. */
   claimName(nowMs: number): 'ours' | 'taken' | 'undecided' {
     this.#advance(nowMs);
     const { nameClaim } = this.#parts;

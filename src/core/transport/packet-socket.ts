@@ -73,8 +73,9 @@ export const TURN_BYTES = 8 * 1024;
 export const PASS_MS = 10;
 
 /**
- * Times a socket's passes. A socket that has left datagrams waiting gets as long as the rest of the event loop has taken
- * since. Otherwise a slice leader among many inline members could not keep up, and its pings would wait for ever.
+ * Limits how long a socket delivers datagrams in one pass of the event loop. If datagrams were left over, the next pass
+ * grows with the time that the rest of the loop has taken. Otherwise a slice leader that shares its thread with many
+ * inline members would fall ever further behind, and miss its pings.
  */
 export class Passes {
   #interruptedMs: number | undefined;

@@ -116,7 +116,10 @@ export function idOf({ space, key, owner = '', node, value, previous }: MapChang
   return `${space} ${key.length} ${key}${part}`;
 }
 
-/** The size of a change in a buffer. The old value of a key that is overwritten counts with the change before. */
+/**
+ * The size of a change in a buffer. `previous` counts only for a deletion: otherwise it was counted already, as the
+ * value of the key's earlier change.
+ */
 export function bytesIn({ key, value, previous }: MapChange): number {
   return key.length + ((value ?? previous)?.length ?? 0);
 }

@@ -24,7 +24,10 @@ export class HostList {
   onChange: (() => void) | undefined;
   /** Set by a host whose quorum depends on `sizeWithSilent`. */
   checksSilent = false;
-  /** When the latest host fell silent that was then found to have ended. Behind a firewall it may still hold a lease. */
+  /**
+   * Of the silent hosts whose port has refused a connection, when the latest fell silent. The refusal may come from a
+   * firewall, so that host may still be running until its lease ends.
+   */
   refusedMs = Number.NEGATIVE_INFINITY;
   readonly #name: string;
   readonly #port: ShardsPort;

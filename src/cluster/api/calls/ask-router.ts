@@ -24,7 +24,7 @@ export class AskRouter {
   readonly #clock: Clock;
   readonly #askLayer: (request: AskRequest) => Promise<AskResult>;
   readonly #inLayer: Places;
-  /** By member: the places of requests to several members on its link. */
+  /** For each member, limits how many requests to several members are open on its link at once. */
   readonly #onLink = new Map<string, Places>();
 
   constructor(links: MemberCalls, clock: Clock, askLayer: (request: AskRequest) => Promise<AskResult>) {
@@ -76,7 +76,7 @@ export class AskRouter {
       if (reply.isSent || !this.#links.mayReach(name) || leftMs() < 1) break;
       const mustWait = !this.#inLayer.take();
       if (mustWait && !(await this.#inLayer.wait(leftMs()))) break;
-      // A link that has refused a request is ready too, so each request returns only once.
+      // Return to the link only once. It may count as ready and still refuse the request, which would then loop.
       if (!mustWait || hasReturned || !this.#links.isReady(name, SERVICE.requests))
         return this.#askInPlace([name], body, Math.max(1, leftMs()));
       hasReturned = true;

@@ -65,7 +65,7 @@ type Warn = (code: WarningCode, fields: object, message: string) => void;
 
 /** Manages the shards and singletons of a Cluster. Their machinery is created only when the first one is opened. */
 export class ClusterShards {
-  /** Has a handover awaited before the process ends. A simulated member has no process. */
+  /** Registers a handover that the process awaits before it ends. Undefined in a simulation, which has no process. */
   beforeExit: ((handover: () => Promise<unknown>) => () => void) | undefined;
   readonly #cluster: ShardsCluster;
   readonly #links: MemberCalls;
@@ -244,7 +244,7 @@ export class ClusterShards {
   async #handOverState(): Promise<void> {
     if (this.#stateful.length === 0) return;
     await Promise.all(this.#stateful.map((one) => one.drain(undefined)));
-    // Otherwise a call that is on its way here would have an unknown outcome.
+    // Close the links gracefully, so that the callers learn which of their calls have not run, and can repeat them.
     await this.#links.goodbye(0);
   }
 

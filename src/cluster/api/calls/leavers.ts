@@ -54,7 +54,7 @@ export class Leavers {
     this.#leaving.delete(name);
   }
 
-  /** Lets the others take over. This member stays responsible for all that it has received. */
+  /** Tells the others to stop choosing this member in owners(). It still handles the messages that it has received. */
   announce(): Promise<unknown> {
     return within(this.#port.clock, NOTICE_MS, this.#port.notifyAll());
   }

@@ -38,7 +38,7 @@ export function openOffers(cluster: OffersNode, bridge: Bridge, clock: Clock): C
     rowBytes: bridge.member(cluster.name)?.isRepaired ? offersRoom(bytesOf(cluster.name).length) : 0,
     // The call fails only when the node has ended, and its offers with it.
     setRow: (row) => void bridge.call('setOffers', bytesOf(row)).catch(() => undefined),
-    // An operator's request may have opened it.
+    // An operator's request may have opened the map already, and options are given only when a map is opened.
     openMap: () => cluster.map(SERVICES_MAP, cluster.mapNames().includes(SERVICES_MAP) ? undefined : OPTIONS),
     startOf: (key, value) => decodeRecord(key, value)?.bootMs,
   });

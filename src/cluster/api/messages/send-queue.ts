@@ -74,7 +74,10 @@ function queueOf(to: string, isReliable: boolean): [key: string, openMax: number
 /** The errors of a send() whose receiver or sender has gone since the call. */
 const LOSSES: readonly string[] = ['ERR_STREAM_FAILED', 'ERR_MEMBER_UNKNOWN', 'ERR_CLUSTER_STOPPED'];
 
-/** Rethrows any other error. Programs do not await each send(), so a rejection would end the sender too. */
+/**
+ * Ignores one of LOSSES, and rethrows any other error. Programs do not await each send(), so the loss of a receiver
+ * would otherwise end the sender with an unhandled rejection.
+ */
 export function ignoreLoss(error: unknown): void {
   if (!LOSSES.includes((error as HearsayError).code)) throw error;
 }

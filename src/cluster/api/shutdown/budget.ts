@@ -2,7 +2,7 @@
 import type { Clock } from '../../../core/util/clock.ts';
 
 export const ENTRY_MS = 10_000;
-/** This leaves the later entries time to save data. */
+/** How long WebSockets may stay open by default, ms. The rest of the 10 s is for later entries that save data. */
 const WEB_SOCKET_MS = 5500;
 const STREAM_SHARE = 0.8;
 /** The time for an entry to end its connections before they are cut, and for its server to close after that, ms. */

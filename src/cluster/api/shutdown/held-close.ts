@@ -19,7 +19,8 @@ export class HeldClose {
       onDrained();
       return true;
     };
-    // It would drop a request that is on its way, and the end of a response that a slow client has not read.
+    // Disable closeIdleConnections() meanwhile. It would drop a request that is on its way, and the end of a response
+    // that a slow client has not read.
     if (closeIdleConnections)
       server.closeIdleConnections = () => (this.#isHeld ? undefined : closeIdleConnections.call(server));
     // The first caller has not closed this server before, so it gets no ERR_SERVER_NOT_RUNNING.

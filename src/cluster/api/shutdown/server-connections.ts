@@ -149,7 +149,8 @@ export class ServerConnections {
     for (const one of traffic) one.sweep(pauseMs);
     const isSilent = (socket: Socket): boolean => this.#trafficOf(socket).silentMs >= IDLE_MS;
     for (const socket of idle.filter(isSilent)) if (socket.bytesRead === 0 || !closeIdle) socket.destroySoon();
-    // Only Node knows on which connections a request has begun. But it takes a response for done before it is sent.
+    // Leave the other idle connections to closeIdleConnections(), since only Node knows whether a request has begun on
+    // one. Wait while a response is being sent, because Node counts its connection as idle from end() on.
     const isSending =
       responses.some(({ writableEnded }) => writableEnded) || idle.some((one) => one.writableLength > 0);
     if (elapsedMs >= IDLE_MS && idle.every(isSilent) && opaque.every(isSilent) && !isSending) closeIdle?.();

@@ -67,7 +67,8 @@ export async function shutDown(node: EndingNode, plan: ShutdownPlan): Promise<vo
   await Promise.all(waits.map((wait) => wait?.catch(onError)));
 
   void workers.retire();
-  // A framework's close() may end a pool that the work still needs, so the entries up to `cluster` overtake it.
+  // A framework's close() may end a pool. So the entries between it and `cluster`, and the cluster's work, which may
+  // all need that pool, finish before the servers are closed.
   const hasFramework = entries.some(({ kind }) => kind === 'fastify' || kind === 'wrapper');
   const beforeCluster = hasFramework ? entries.splice(entries.findLastIndex(({ isServer }) => isServer) + 1) : [];
   const servers = await closer.drainAll(entries);

@@ -159,7 +159,7 @@ export class DeltaReader {
       const first = this.#byte(COLUMN.numbers);
       const hasOffers = (first & OFFERS_MARK) !== 0;
       const length = hasOffers ? ((first & ~OFFERS_MARK) << 8) | this.#byte(COLUMN.numbers) : START_BYTES;
-      // Without offers, `first` belongs to the field.
+      // Without offers there is no length prefix, so `first` is already the first byte of the start time.
       const taken = hasOffers ? 0 : 1;
       u32[(record + RECORD.fromOffset) >>> 2] = this.#take(COLUMN.numbers, length - taken) - taken;
       u32[(record + RECORD.fromLength) >>> 2] = length;

@@ -213,7 +213,8 @@ export class Ring {
 
   /**
    * True when a heartbeat has arrived since the probe began: from the probed member, or from a nearer successor that
-   * vouches for the member after it. One that does not may be unable to receive, and so to accuse.
+   * says it watches the member after it. Without that word, the successor may be unable to receive packets, and would
+   * then never accuse the probed member in our place.
    */
   isSatisfied({ slot, startMs }: RingProbe): boolean {
     if (slot === this.#heartbeatSlot && this.#heartbeatMs > startMs) return true;

@@ -187,8 +187,9 @@ export class RoundRobinProbe extends Ping<ProbeParts> {
   }
 
   /**
-   * While heartbeats are a proof of life, a silent member whose host accepts our connection is probably busy. Only its
-   * predecessor can tell that from a frozen process. Without a nack, nobody else may be left to do so.
+   * True when this probe leaves the accusation to the member's ring predecessor. In a burst (see HeartbeatProof), a
+   * silent member whose host accepts our connection is probably just busy, and only the predecessor, which gets its
+   * heartbeats, can tell. This needs a nack, which shows that other members are still there to accuse it.
    */
   get #isLeftToRing(): boolean {
     const { heartbeatProof } = this.port.context;

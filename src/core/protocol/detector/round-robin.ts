@@ -115,7 +115,7 @@ export class RoundRobin {
       context.joinBurst.onGone(nowMs, slot);
       return;
     }
-    // A new process of the seed has lost the list. It refutes our row of it, and its alive message then shows the restart.
+    // If the seed has restarted, our join list is lost. Asking for its alive message reveals such a restart.
     this.#seedPing.sendAlone('alive');
     direct.requestAlive(slot);
   }

@@ -90,7 +90,7 @@ export class FastPath implements UrgentPath {
   takeJoin(nowMs: number, slot: number, urgency: number): boolean {
     if (urgency === URGENCY.joinOwn) return this.lists.take(nowMs, slot);
     const { joinBurst, scope, self } = this.#context;
-    // Our next join list will have the member's row of that moment.
+    // The member is in our next join list, which is encoded only when it is sent, and so will include this change.
     if (joinBurst.batch?.newcomers.has(slot)) return true;
     // Returning true would stop the join from being passed on. A zone's relay never does that: it must forward every
     // join to the other zones, even if other members already announce it within the relay's zone.

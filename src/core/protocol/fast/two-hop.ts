@@ -64,7 +64,7 @@ export class TwoHop {
   /** Queues an update for `audience` and schedules its sending. Returns false when that audience's batch is full. */
   add(nowMs: number, audience: Audience, message: Uint8Array, isDeath = false): boolean {
     this.#plan(nowMs);
-    // A pause that other updates have caused does not delay a death.
+    // Send the first of a series of deaths at once, even if earlier updates have made the sending pause.
     if (isDeath && this.#isPaused && nowMs - this.#deathMs > COUNTED_MS) this.#tickAt(nowMs);
     if (isDeath) this.#deathMs = nowMs;
     if (audience === 'slice') {

@@ -111,7 +111,7 @@ export function isRestart(flags: number): boolean {
 
 /**
  * True when an alive message is a refutation: it is about another member, and reports no join, restart or new metadata.
- * Nor does it bring new offers of a member that we have not accused.
+ * New offers of a member that we list as alive explain the message too, so it is then no refutation.
  */
 export function isRefutation({ flags, prevStatus }: Change): boolean {
   const news = CHANGE_FLAG.metaChanged | (prevStatus === STATUS.alive ? CHANGE_FLAG.offersChanged : 0);

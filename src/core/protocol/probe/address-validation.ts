@@ -101,7 +101,8 @@ export class AddressValidation {
       from.changeCount = members.changeCount;
       return;
     }
-    // A newcomer that requests our alive message (see DirectUpdates) may await a list that our previous process has lost.
+    // Validate a newcomer that requests our alive message (see DirectUpdates) even in a join burst. It may be waiting
+    // for a join list of our previous process, and learns of our restart only from our answer.
     const isRequest = this.#record.of(codec, first + count - 1).kind === MESSAGE.suspect && count === 2;
     const isBurst = !isRequest && this.#context.joinBurst.phase(nowMs) >= BURST.batched;
     let left = ANSWERS_MAX;

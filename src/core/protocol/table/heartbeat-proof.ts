@@ -2,13 +2,13 @@ import { DIRECT_MEMBERS } from '../base/math.ts';
 import { RecentCount } from '../base/recent-count.ts';
 import { LONG_AGO_MS, type Timers } from '../base/timers.ts';
 
-/** Smaller clusters do not keep their members busy for long enough to need the rule. */
+/** The rule (see HeartbeatProof) applies above this size. Shorter lists are read before a ping times out. */
 const MEMBERS_MIN = 200;
 /** This many recent changes of the member table are a burst. */
 const BURST_CHANGES = 16;
 /** The rule holds for this long after a burst, or after the overload that followed it, ms. */
 const CALM_MS = 10_000;
-/** It ends this long after the burst, although the overload goes on, ms. */
+/** The rule ends this long after the burst at the latest, even if the overload goes on, ms. */
 const AFTERMATH_MS = 60_000;
 
 interface HeartbeatProofParts {
@@ -20,8 +20,8 @@ interface HeartbeatProofParts {
 
 /**
  * Decides when an inline member takes a heartbeat as proof of life (protocol §24.13): in a large cluster, shortly after
- * a burst of changes. Programs then read whole lists, which keeps their inline members from answering, but not from
- * sending heartbeats (see ThreadHeartbeats).
+ * a burst of changes. Programs react to a burst by reading whole member lists. That blocks the thread of their inline
+ * members, which miss pings and would be accused, although they still send heartbeats (see ThreadHeartbeats).
  */
 export class HeartbeatProof {
   readonly #parts: HeartbeatProofParts;

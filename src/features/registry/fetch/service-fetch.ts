@@ -185,7 +185,8 @@ export class ServiceFetch {
       // does an error during the caller's own upload, which may be that of its source.
       const isBroken = error !== undefined && !signal?.aborted && !hasStreamBody(request);
       if (isBroken && wasReading) call.failed();
-      // A body may break before its reader begins, but a healthy instance also gives up on one that nobody reads.
+      // A body that broke before anybody read it is weak evidence, since a healthy instance also gives up on a client
+      // that does not read. So it only counts towards a streak of failures, as does a timeout during the read.
       else if (isBroken || (wasReading && signal?.reason?.name === 'TimeoutError'))
         this.#outliers.failed(call, upstream.candidates(), streak + 1);
       else call.ok();
