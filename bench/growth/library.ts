@@ -188,7 +188,7 @@ async function streams(count: number): Promise<Costs> {
   const closed: Promise<unknown>[] = [];
   for (let i = 0; i < count; i++) {
     const socket = connect((server.address() as AddressInfo).port, '127.0.0.1').on('error', () => {});
-    socket.write('GET / HTTP/1.1\r\nhost: a\r\nconnection: close\r\n\r\n');
+    socket.write('GET / HTTP/1.1\r\nhost: a\r\n\r\n');
     await once(socket, 'data');
     closed.push(new Promise((resolve) => socket.on('close', resolve)));
   }

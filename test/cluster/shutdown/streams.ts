@@ -1,4 +1,5 @@
 // Connections that never finish by themselves: event streams and WebSockets.
+import http from 'node:http';
 import https from 'node:https';
 import { text } from 'node:stream/consumers';
 import { CLIENT_TLS, ON_SIGNALS, OWN_HANDLER, SERVER_TLS } from './connections.ts';
@@ -106,6 +107,15 @@ export const STREAM_ROWS: Row[] = [
     program: `const server = await listen(http.createServer((_, response) => ${EVENTS})); ${ON_SIGNALS}`,
     observe: readStream(),
     expected: ['x', clean()],
+  },
+  {
+    name: 'the kept connection of an event stream closes before the deadline, although each turn takes 200 ms',
+    program: `
+      const server = await listen(http.createServer((_, response) => ${EVENTS}));
+      signalled.then(() => setInterval(() => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 200)));
+      ${ON_SIGNALS}`,
+    observe: (scene) => readStream({ agent: new http.Agent({ keepAlive: true }) })(scene),
+    expected: ['x', clean('warning: close[0] cuts off 1 open connection: GET /events')],
   },
   ...[
     ['GET', 5000],

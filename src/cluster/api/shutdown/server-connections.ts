@@ -147,7 +147,10 @@ export class ServerConnections {
     for (const session of this.#sessions) session.close();
     const { traffic, idle, opaque, responses, streams, http2Requests } = this.#census();
     for (const one of traffic) one.sweep(pauseMs);
-    const isSilent = (socket: Socket): boolean => this.#trafficOf(socket).silentMs >= IDLE_MS;
+    // Silence is counted in sweeps, which a busy event loop makes rare. So near the deadline, it is no longer awaited:
+    // the connections whose streams have just been ended would otherwise still be open then.
+    const isLate = elapsedMs >= options.limits.requestMs + IDLE_MS;
+    const isSilent = (socket: Socket): boolean => isLate || this.#trafficOf(socket).silentMs >= IDLE_MS;
     for (const socket of idle.filter(isSilent)) if (socket.bytesRead === 0 || !closeIdle) socket.destroySoon();
     // Leave the other idle connections to closeIdleConnections(), since only Node knows whether a request has begun on
     // one. Wait while a response is being sent, because Node counts its connection as idle from end() on.
