@@ -173,21 +173,12 @@ export class MajorityPoll {
    * only a few requests. While late answers are still arriving, it sends nothing.
    */
   send(): void {
-    const { config, members, scope, timers } = this.#port.context;
+    const { members, timers } = this.#port.context;
     if (!this.#isOpen || timers.nowMs < this.#awaitedMs) return;
     this.probeHost();
     if (this.#plan.lacksVoters && !this.#host?.isConnected) return;
-    const asked = this.#asked.length;
-    const isUnanswered = asked > 0 && asked === this.#silent.size;
-    // Under overload, a silent prober of a large cluster is late or dead, so a repeated request would only add load.
-    const attempts = this.#plan.isThorough || (timers.isOverloaded && this.isUndecided) ? 1 : ATTEMPTS;
-    const mayRepeat = isUnanswered || this.#attempts++ < attempts;
-    const first = mayRepeat ? 0 : this.#silent.size;
-    this.#growSample();
-    for (const [prober, ping] of [...this.#silent].slice(first, isUnanswered ? config.indirectChecks : POLLED_MAX)) {
-      if (!members.isAlive(prober)) continue;
-      if (!members.hasAddress(prober) || (!scope.has(prober) && isInFlight(config, timers.nowMs - ping.startMs)))
-        continue;
+    for (const [prober, ping] of this.#nextRound()) {
+      if (!members.isAlive(prober) || !members.hasAddress(prober) || this.#isUnderWay(prober, ping)) continue;
       if (this.#plan.hasCrashed) ping.sendAlone();
       else ping.viaProber(prober, true);
     }
@@ -205,26 +196,52 @@ export class MajorityPoll {
     for (const ping of this.#asked) ping.close();
   }
 
+  /** Grows the sample, and returns the probers to ask now: the new ones, and the silent ones while attempts are left. */
+  #nextRound(): [prober: number, ping: Ping][] {
+    const { config, timers } = this.#port.context;
+    const silentBefore = this.#silent.size;
+    const isUnanswered = silentBefore > 0 && silentBefore === this.#asked.length;
+    // Under overload, a silent prober of a large cluster is late or dead, so a repeated request would only add load.
+    const attempts = this.#plan.isThorough || (timers.isOverloaded && this.isUndecided) ? 1 : ATTEMPTS;
+    this.#growSample();
+    const silent = [...this.#silent];
+    if (isUnanswered) return silent.slice(0, config.indirectChecks);
+    return silent.slice(this.#attempts++ < attempts ? 0 : silentBefore, POLLED_MAX);
+  }
+
+  /** True when the prober is in another zone, and its answer cannot have arrived yet. */
+  #isUnderWay(prober: number, { startMs }: Ping): boolean {
+    const { config, scope, timers } = this.#port.context;
+    return !scope.has(prober) && isInFlight(config, timers.nowMs - startMs);
+  }
+
   #pickProbers(): void {
     const { kernels, timers, unverified } = this.#port.context;
     const picked = kernels.table.sample(timers.nowMs, PICKED_MAX, PICK.alive | unverified.pick, 0, this.#plan.accused);
     this.#probers = [...new Set([...this.#probers, ...pickedSlots(kernels.table, picked)])];
   }
 
-  #nextSampleSize(): number {
+  #firstSampleSize(): number {
+    const [small, medium] = SAMPLES;
+    if (this.#plan.isThorough) return PICKED_MAX;
+    // The HostProbe will win the poll, and further probers could not reach a paused process anyway.
+    if (this.isAccusedPaused) return FEW_PROBERS;
+    // No sample can win, so a larger one would be wasted.
+    if (this.#plan.lacksVoters) return small;
+    // After many deaths, a majority takes nearly all of the living, which the small sample cannot show.
+    return this.#votesNeeded(small) <= small ? small : medium;
+  }
+
+  /** The next of SAMPLES. The sample keeps its size if there is none, or if even the largest would probably lose. */
+  #grownSampleSize(): number {
     const asked = this.#asked.length;
-    if (asked === 0 && this.#plan.isThorough) return PICKED_MAX;
-    // After a short silence, each further prober is also a chance to reach a member that merely loses packets.
-    if (asked === 0 && this.isAccusedPaused) return FEW_PROBERS;
-    if (asked > 0) return this.#isPromising ? (SAMPLES.find((size) => size > asked) ?? asked) : asked;
-    // After many deaths, a majority takes nearly all of the living, which the first sample is too small to show.
-    const [first, second] = SAMPLES;
-    return this.#plan.lacksVoters || this.#votesNeeded(first) <= first ? first : second;
+    const larger = SAMPLES.find((size) => size > asked);
+    return larger !== undefined && this.#isPromising ? larger : asked;
   }
 
   #growSample(): void {
     const { accused, hasCrashed } = this.#plan;
-    const wanted = this.#nextSampleSize();
+    const wanted = this.#asked.length === 0 ? this.#firstSampleSize() : this.#grownSampleSize();
     // Further picks overlap with the earlier ones, so the largest sample may stay smaller than POLLED_MAX.
     if (wanted > PICKED_MAX && this.#probers.length === PICKED_MAX) for (let i = 0; i < 2; i++) this.#pickProbers();
     const added = this.#probers.slice(this.#asked.length, wanted);
