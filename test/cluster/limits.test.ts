@@ -10,7 +10,7 @@ const COSTLY = [
   ['broadcasts', 256, 'ERR_SEND_QUEUE_FULL'],
   ['topics', 384, 'ERR_TOPIC_LIMIT'],
   ['calls', 384, 'ERR_SEND_QUEUE_FULL'],
-  ['sends', 2560, 'ERR_SEND_QUEUE_FULL'],
+  ['sends', 640, 'ERR_SEND_QUEUE_FULL'],
 ];
 
 it.each([

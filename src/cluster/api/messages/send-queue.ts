@@ -23,16 +23,21 @@ const MESSAGES_PER_CALL = 64;
 const STREAMS_PER_MEMBER = 16;
 /** A member counts as unreachable when a stream to it fails and no stream to it has succeeded for this long, ms. */
 const UNREACHABLE_MS = 1000;
-/** The memory limit for all unsettled calls of send() and broadcast(), and the overhead counted per call, bytes. */
+/** The memory limit for all unsettled calls of send() and broadcast(), and the overhead counted per broadcast, bytes. */
 export const SEND_QUEUE_BYTES = 1024 * 1024 * 1024;
 export const CALL_BYTES = 2048;
+/** The overhead of a send(). It keeps 2 KiB of heap, and over 3 KiB once its link has handed it back. */
+export const SEND_BYTES = 4096;
 
 type Outgoing = 'send' | 'broadcast';
 
-interface Call {
+interface Waiting {
   readonly name: Outgoing;
   readonly args: RuntimeCommands[Outgoing]['args'];
   readonly messages: number;
+}
+
+interface Call extends Waiting {
   readonly resolve: (value: unknown) => void;
   readonly reject: (error: unknown) => void;
   readonly recall: Recall | undefined;
@@ -118,13 +123,20 @@ export class SendQueue {
   /** Copies the data, so the program may reuse its buffer. */
   send(to: string, data: Uint8Array, isReliable: boolean, hasTopic = false): Promise<unknown> {
     const [key, openMax] = queueOf(to, isReliable);
-    return this.#enqueue('send', key, openMax, 1, data.length, [to, new Uint8Array(data), isReliable, hasTopic]);
+    const args: Call['args'] = [to, new Uint8Array(data), isReliable, hasTopic];
+    return this.#submit(key, openMax, data.length, { name: 'send', args, messages: 1 });
   }
 
-  /** Sends a message that its link has not taken. Do not change its data afterwards. */
+  /** Calls `route`, which sends a message of SendRouter. The message counts against the memory limit on all its routes. */
+  admit({ to, data }: Diverted, route: () => Promise<unknown>): Promise<unknown> {
+    return this.#counted('send', queueOf(to, true)[0], SEND_BYTES + data.length, route);
+  }
+
+  /** Sends an admitted message that its link has not taken. Do not change its data afterwards. */
   divert({ to, data, hasTopic, mayUsePacket }: Diverted, isReliable: boolean, recall?: Recall): Promise<unknown> {
     const [key, openMax] = queueOf(to, isReliable);
-    return this.#enqueue('send', key, openMax, 1, data.length, [to, data, isReliable, hasTopic, mayUsePacket], recall);
+    const args: Call['args'] = [to, data, isReliable, hasTopic, mayUsePacket];
+    return this.#enqueue(key, openMax, { name: 'send', args, messages: 1 }, recall);
   }
 
   /** True when the next message that waits for a stream to this member can be recalled. */
@@ -211,49 +223,41 @@ export class SendQueue {
 
   #queueBroadcast(data: Uint8Array, mode: BroadcastMode, messages: number): Promise<Results> {
     this.#hasBroadcast = true;
-    return this.#enqueue('broadcast', BROADCASTS, UNLIMITED, messages, data.length, [data, mode]) as Promise<Results>;
+    const call: Waiting = { name: 'broadcast', args: [data, mode], messages };
+    return this.#submit(BROADCASTS, UNLIMITED, data.length, call) as Promise<Results>;
   }
 
-  async #enqueue(
-    name: Outgoing,
-    key: string,
-    openMax: number,
-    messages: number,
-    length: number,
-    args: Call['args'],
-    recall?: Recall,
-  ): Promise<unknown> {
+  #submit(key: string, openMax: number, length: number, call: Waiting): Promise<unknown> {
     // Pass an oversized message on, so that the engine refuses it with an error that names the limit.
-    if (length > STREAM_LIMITS.userBytes) return await this.#engine.call(name, ...args);
-    const bytes = CALL_BYTES * messages + length;
+    if (length > STREAM_LIMITS.userBytes) return this.#engine.call(call.name, ...call.args);
+    const overhead = call.name === 'send' ? SEND_BYTES : CALL_BYTES * call.messages;
+    return this.#counted(call.name, key, overhead + length, () => this.#enqueue(key, openMax, call));
+  }
+
+  /** Calls `start` if the memory limit allows, and counts `bytes` against it until the result has settled. */
+  #counted(name: Outgoing, key: string, bytes: number, start: () => Promise<unknown>): Promise<unknown> {
     if (!this.#budget.allows(key, bytes)) {
       const text = `${name}: ${this.#budget.bytes} bytes of messages wait to be sent; await earlier calls before making more`;
-      throw new HearsayError('ERR_SEND_QUEUE_FULL', text);
+      return Promise.reject(new HearsayError('ERR_SEND_QUEUE_FULL', text));
     }
+    const release = (): void => this.#budget.add(key, -bytes);
+    const result = start();
+    this.#budget.add(key, bytes);
+    result.then(release, release);
+    return result;
+  }
+
+  async #enqueue(key: string, openMax: number, { name, args, messages }: Waiting, recall?: Recall): Promise<unknown> {
     const queue = this.#queues.get(key) ?? { key, waiting: new Fifo(), open: 0, openMax, workedMs: this.#clock.now() };
     this.#queues.set(key, queue);
-    this.#budget.add(key, bytes);
-    let heldBytes = bytes;
-    const release = (): void => {
-      this.#budget.add(key, -heldBytes);
-      heldBytes = 0;
-    };
-    const onRecall =
-      recall &&
-      ((failure?: unknown): Promise<unknown> => {
-        release();
-        return recall(failure);
-      });
     try {
       const result = new Promise((resolve, reject) =>
-        queue.waiting.push({ name, args, messages, resolve, reject, recall: onRecall }),
+        queue.waiting.push({ name, args, messages, resolve, reject, recall }),
       );
       this.#proceed(queue);
       return await this.#clock.during(result);
     } catch (error) {
       throw calledFromHere(error);
-    } finally {
-      release();
     }
   }
 

@@ -52,7 +52,8 @@ export class SendRouter {
       greet(to);
     }
     if (this.#withoutTcp.has(to) && links.isReady(to, SERVICE.messages)) this.#withoutTcp.delete(to);
-    return this.#route({ to, data: body.subarray(1), body, hasTopic, mayUsePacket });
+    const message = { to, data: body.subarray(1), body, hasTopic, mayUsePacket };
+    return queue.admit(message, () => this.#route(message));
   }
 
   onMemberChange(name: string): void {

@@ -1,6 +1,6 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { describe, expect, it } from 'vitest';
-import { CALL_BYTES, SendQueue } from '../../../../src/cluster/api/messages/send-queue.ts';
+import { CALL_BYTES, SEND_BYTES, SendQueue } from '../../../../src/cluster/api/messages/send-queue.ts';
 import { systemClock } from '../../../../src/cluster/bridge/system-clock.ts';
 import { type CommandDriver, CommandRunner } from '../../../../src/cluster/runtime/command-runner.ts';
 import { HearsayError } from '../../../../src/core/util/errors.ts';
@@ -81,7 +81,7 @@ describe('the messages of a program', () => {
 
   // Guarantee call-7
   it('are refused beyond the limit of memory, until earlier ones have settled', async () => {
-    const { queue, named } = paced(2 * (CALL_BYTES + 1));
+    const { queue, named } = paced(CALL_BYTES + SEND_BYTES + 2);
     const [first] = times(2, () => queue.broadcast(NO_TOPIC, BYTE, { wantsReport: true }));
     await nextTurn();
     await expect(queue.send('b', BYTE, false)).rejects.toMatchObject({ code: 'ERR_SEND_QUEUE_FULL' });
@@ -92,11 +92,22 @@ describe('the messages of a program', () => {
   });
 
   it('still reach the others when those for one member have filled the memory', async () => {
-    const { queue, named } = paced(1024 * (CALL_BYTES + 1));
+    const { queue, named } = paced(1024 * (SEND_BYTES + 1));
     times(1024, () => queue.send('slow', BYTE, true));
     await expect(queue.send('slow', BYTE, true)).rejects.toMatchObject({ code: 'ERR_SEND_QUEUE_FULL' });
     void queue.send('other', BYTE, true);
     expect(named('send').at(-1).args[0]).toBe('other');
+  });
+
+  it('count from their call until they have settled, also while they wait on a link', async () => {
+    const { queue } = paced(SEND_BYTES + 1);
+    const message = { to: 'b', data: BYTE, hasTopic: false, mayUsePacket: false };
+    let acknowledge = (): void => {};
+    const first = queue.admit(message, () => new Promise<void>((resolve) => (acknowledge = resolve)));
+    await expect(queue.admit(message, async () => 'sent')).rejects.toMatchObject({ code: 'ERR_SEND_QUEUE_FULL' });
+    acknowledge();
+    await first;
+    expect(await queue.admit(message, async () => 'sent')).toBe('sent');
   });
 
   it('all go to the engine before it stops', () => {
