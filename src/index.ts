@@ -3,6 +3,7 @@
  */
 
 export type { Combine, Combined, CombineOptions, Turnout } from './cluster/api/calls/combined.ts';
+export type { JobStats } from './cluster/api/calls/job-workers.ts';
 export type { NearestOptions } from './cluster/api/calls/nearest.ts';
 export type { OwnersOptions } from './cluster/api/calls/owners.ts';
 export type { Answers, Question, QuestionHandler } from './cluster/api/calls/requests.ts';

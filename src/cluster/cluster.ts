@@ -18,7 +18,7 @@ import type { JobWorkers } from './api/calls/job-workers.ts';
 import { distancesTo, type NearestOptions, nearestArguments, roundTripOf } from './api/calls/nearest.ts';
 import { chooseOwners, type OwnersOptions } from './api/calls/owners.ts';
 import type { Answers, QuestionHandler } from './api/calls/requests.ts';
-import type { Shards, Singleton } from './api/calls/shards.ts';
+import type { ShardClock, Shards, Singleton } from './api/calls/shards.ts';
 import type { ClusterMap } from './api/maps/map.ts';
 import type { MapRequest } from './api/maps/map-requests.ts';
 import type { ClusterMaps } from './api/maps/maps.ts';
@@ -137,9 +137,10 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
     return cluster;
   }
 
-  /** @internal Called by the simulator when it crashes this node's process. Aborts the signals of all shards. */
+  /** @internal Called by the simulator when it crashes this node's process. Aborts the signals of shards and jobs. */
   [CRASH](): void {
     this.#parts.shards.abortAll();
+    this.#parts.workers.abort('its worker has crashed');
     this.#parts.sendQueue.abandon();
     this.#parts.pubSub.stop();
   }
@@ -216,6 +217,11 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
   /** Whether the native addon or the JS fallback runs, and why. */
   get backend(): RuntimeHello['backend'] {
     return this.#parts.requireBridge().hello.backend;
+  }
+
+  /** The node's clock. Use it instead of real timers in code that also runs in the simulator. */
+  get clock(): ShardClock {
+    return this.#parts.clock;
   }
 
   /** True once the cluster was stopped or has left, or its thread has failed. */
@@ -496,7 +502,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
     return this.#parts.allMaps().standbys;
   }
 
-  /** @internal The offers of all members, in which the registry keeps its instances. */
+  /** @internal The offers of all members, which are the registry's instances and the workers of jobs. */
   offers(): ClusterOffers {
     return this.#parts.allOffers();
   }
@@ -522,7 +528,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
     return this.#parts.shards.singleton(name, options);
   }
 
-  /** Wraps each call of shards and actors that this member makes or answers. Returns a function to remove it. */
+  /** Wraps each job and each call of shards and actors, at both ends. Returns a function to remove it. */
   interceptCalls(interceptor: CallInterceptor): () => void {
     return this.#parts.shards.intercept(interceptor);
   }

@@ -88,7 +88,7 @@ export class ClusterParts {
   readonly warnOfFailure = failureWarner((message) => this.warn('HEARSAY_SHUTDOWN', {}, message));
   readonly layers = layerCallerOf((name, ...args) => this.call(name, ...args));
   readonly running = new RunningCalls();
-  readonly workers = new JobWorkers();
+  readonly workers: JobWorkers;
   readonly calls: MemberCalls;
   readonly shards: ClusterShards;
   readonly requests: Requests;
@@ -130,6 +130,7 @@ export class ClusterParts {
       warn: (fields, message) => this.warn('HEARSAY_LINK_FAULT', fields, message),
     });
     this.shards = new ClusterShards(cluster, this.calls, clock, this.warn, () => this.largeParts.Groups);
+    this.workers = new JobWorkers(clock, this.shards.interceptors, this.warn);
     this.requests = new Requests(this.layers, this.calls, clock, this.running);
     this.leavers = new Leavers({
       clock,
@@ -299,6 +300,7 @@ export class ClusterParts {
     if (!bridge) return;
     this.forgetSignal();
     this.shards.stop();
+    this.workers.stop();
     this.openPubSub?.subscriptions.calls.beginEnd(this.warnOfFailure);
     this.openPubSub?.stop();
     this.#sendLast();
@@ -328,8 +330,8 @@ export class ClusterParts {
   withOwnStats(ofRuntime: Promise<ClusterStats>): Promise<ClusterStats> {
     const own = { links: this.calls.stats, shards: this.shards.stats, fetchLatency: this.registry?.fetchLatency };
     const [topics, warnings] = [this.openPubSub?.subscriptions.stats, this.#warnings.stats(this.clock.now())];
-    const notJson = this.openPubSub?.subscriptions.notJson;
-    return withOwnStats(ofRuntime, { ...own, topics, notJson, warnings, maps: this.maps?.usage });
+    const [notJson, jobs] = [this.openPubSub?.subscriptions.notJson, this.workers.state?.stats];
+    return withOwnStats(ofRuntime, { ...own, topics, notJson, jobs, warnings, maps: this.maps?.usage });
   }
 
   async call<K extends RuntimeCommandName>(

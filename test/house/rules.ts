@@ -118,8 +118,8 @@ const ROOMS: Readonly<Record<string, Allowed>> = {
   metrics: { rooms: ['util', 'protocol', 'cluster'], modules: [] },
   // The exports of `hearsay/actors`, on top of the public shards.
   actors: { rooms: ['util', 'root'], modules: ['node:async_hooks', 'node:buffer'] },
-  // The exports of `hearsay/jobs`. It uses hearsay as any program does.
-  jobs: { rooms: ['util', 'root'], modules: ['node:buffer', 'node:process'] },
+  // The exports of `hearsay/jobs`.
+  jobs: { rooms: ['util', 'root', 'offers'], modules: ['node:async_hooks', 'node:buffer', 'node:process'] },
   // The exports of `hearsay/socket.io`. It uses hearsay as any program does.
   'socket-io': { rooms: ['util', 'root'], modules: ['node:crypto', 'socket.io-adapter'] },
   // A simulated node has the Cluster of production, with a simulated clock and network.
@@ -191,7 +191,8 @@ const EXCEPTIONS: Readonly<Record<string, readonly string[]>> = {
   ],
   'src/features/maps/store/snapshot.ts': ['../../../core/kernels/js/hash64.ts'],
   'src/features/maps/replication/exchange/packing.ts': ['node:zlib'],
-  // Jobs carry a thrown error as shards do. That file has only pure functions.
+  // Jobs carry headers and thrown errors as shards do. Those files have only pure functions.
+  'src/extensions/jobs/wire.ts': ['../../features/shards/messages.ts'],
   'src/extensions/jobs/run.ts': ['../../features/shards/remote-error.ts'],
   'src/extensions/jobs/remote-worker.ts': ['../../features/shards/remote-error.ts'],
   // Shows which profile its Cluster chooses.

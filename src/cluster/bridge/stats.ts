@@ -5,6 +5,7 @@ import type { TransportStats } from '../../core/transport/transport.ts';
 import type { Latency } from '../../core/util/latency.ts';
 import type { MapUsage } from '../../features/maps/replicated-map.ts';
 import type { ShardStats } from '../../features/shards/types.ts';
+import type { JobStats } from '../api/calls/job-workers.ts';
 import type { WarningStats } from '../api/operations/warning-log.ts';
 import type { TopicStats } from '../api/topics/topic-counters.ts';
 import type { EventStats } from '../runtime/event-outbox.ts';
@@ -57,6 +58,8 @@ export interface ClusterStats {
   readonly links?: LinkStats;
   /** One entry for each name opened with shards() or singleton(). Absent if there is none. */
   readonly shards?: readonly ShardStats[];
+  /** One entry for each name of jobs that this member has submitted to, or works on. Absent if there is none. */
+  readonly jobs?: readonly JobStats[];
   /**
    * One entry for each open map, including the maps that the registry and the shards use. Absent when no map is open.
    */
@@ -99,6 +102,7 @@ export async function withOwnStats(
     readonly [Key in
       | 'links'
       | 'shards'
+      | 'jobs'
       | 'maps'
       | 'fetchLatency'
       | 'topics'

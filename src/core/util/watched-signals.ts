@@ -12,6 +12,10 @@ export class WatchedSignals<Item> {
     this.#onAbort = onAbort;
   }
 
+  has(signal: AbortSignal): boolean {
+    return this.#watched.has(signal);
+  }
+
   add(signal: AbortSignal, item: Item): void {
     const known = this.#watched.get(signal);
     const items = (known?.items ?? new Set<Item>()).add(item);

@@ -1,32 +1,50 @@
-import { emitWarning } from 'node:process';
+import { type BackoffPolicy, backoffMs } from '../../core/util/backoff.ts';
 import { errorMessage } from '../../core/util/error-message.ts';
-import type { WarningCode } from '../../core/util/errors.ts';
 import { type Answers, type Cluster, HearsayError, type Member } from '../../index.ts';
+import type { Directory } from './directory.ts';
 import type { HeldPolls } from './held-polls.ts';
-import { hasEnded, type Sleeper } from './sleeper.ts';
+import type { Timers } from './timers.ts';
 
 /** How long a request waits for its answer, ms. */
 export const ASK_MS = 5000;
+const DELIVER_AGAIN: BackoffPolicy = { firstMs: 100, maxMs: 2000 };
 
 /** What the jobs of all names share in one Cluster. */
 export interface Shared {
-  readonly sleeper: Sleeper;
+  readonly cluster: Cluster;
+  readonly timers: Timers;
   readonly held: HeldPolls;
+  readonly directory: Directory;
+}
+
+/** True once a member has left or stopped. Its shutdown may have begun long before. */
+export function hasEnded(cluster: Cluster): boolean {
+  return !cluster.isReady && (cluster.isStopped || cluster.self.status === 'left');
+}
+
+export function stopped(name: string): HearsayError {
+  return new HearsayError('ERR_CLUSTER_STOPPED', named(name, 'this member has left or stopped'));
+}
+
+function named(name: string, message: string): string {
+  return `jobs ${JSON.stringify(name)}: ${message}`;
 }
 
 /** The use that the jobs of one name make of their Cluster. */
-export class Channel {
+export class Channel implements Shared {
   readonly cluster: Cluster;
-  readonly sleeper: Sleeper;
+  readonly timers: Timers;
   readonly held: HeldPolls;
+  readonly directory: Directory;
   readonly name: string;
   readonly topic: string;
-  #invalid = 0;
+  #warnings: Map<string, number> | undefined;
 
-  constructor(cluster: Cluster, { sleeper, held }: Shared, name: string) {
+  constructor({ cluster, timers, held, directory }: Shared, name: string) {
     this.cluster = cluster;
-    this.sleeper = sleeper;
+    this.timers = timers;
     this.held = held;
+    this.directory = directory;
     this.name = name;
     this.topic = `hearsay.jobs.${name}`;
   }
@@ -41,28 +59,38 @@ export class Channel {
     });
   }
 
+  /** Repeats a request until each living member has got it, or until `request` returns undefined. */
+  async deliver(members: readonly string[], request: () => string | undefined): Promise<void> {
+    let missing = members;
+    for (let failures = 1, text = request(); text !== undefined; failures++, text = request()) {
+      const outcome = await this.ask(missing, text);
+      missing = outcome ? [...outcome.errors.keys(), ...outcome.silent].filter((name) => this.living(name)) : [];
+      if (missing.length === 0) return;
+      await this.timers.sleep(backoffMs(DELIVER_AGAIN, failures, 0));
+    }
+  }
+
   /** The member of this name, if it is alive or suspect. */
   living(name: string): Member | undefined {
     const member = this.cluster.isStopped ? undefined : this.cluster.member(name);
     return member?.status === 'alive' || member?.status === 'suspect' ? member : undefined;
   }
 
-  /** Counts a message that was dropped, and warns of the first, the tenth, the hundredth and so on. */
+  /** Counts a kind of fault, and warns of the first, the tenth, the hundredth and so on. */
+  warn(kind: string, details: string): void {
+    this.#warnings ??= new Map();
+    const count = (this.#warnings.get(kind) ?? 0) + 1;
+    this.#warnings.set(kind, count);
+    if (!Number.isInteger(Math.log10(count))) return;
+    const message = named(this.name, `${kind} ${details} (${count} so far)`);
+    this.cluster.jobWorkers.warn('HEARSAY_JOBS', { jobs: this.name }, message);
+  }
+
   onInvalid(from: string): void {
-    if (!Number.isInteger(Math.log10(++this.#invalid))) return;
-    const message = this.#named(`dropped an invalid message of ${JSON.stringify(from)} (${this.#invalid} so far)`);
-    emitWarning(message, { type: 'HearsayWarning', code: 'HEARSAY_JOBS' satisfies WarningCode });
+    this.warn('dropped an invalid message', `of ${JSON.stringify(from)}`);
   }
 
   error(code: HearsayError['code'], message: string, options?: { readonly cause: unknown }): HearsayError {
-    return new HearsayError(code, this.#named(message), options);
-  }
-
-  stopped(): HearsayError {
-    return this.error('ERR_CLUSTER_STOPPED', 'this member has left or stopped');
-  }
-
-  #named(message: string): string {
-    return `jobs ${JSON.stringify(this.name)}: ${message}`;
+    return new HearsayError(code, named(this.name, message), options);
   }
 }

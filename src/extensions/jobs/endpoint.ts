@@ -1,61 +1,89 @@
-import type { Cluster, Question } from '../../index.ts';
-import { Channel, type Shared } from './channel.ts';
+import { WORKERS_MAX } from '../../features/offers/row.ts';
+import type { JobStats, Question } from '../../index.ts';
+import { Channel, hasEnded, type Shared } from './channel.ts';
 import { Greeter } from './greeter.ts';
 import { Sender } from './sender.ts';
-import { hasEnded } from './sleeper.ts';
 import type { JobHandler, JobWorker } from './types.ts';
 import { GONE, parseRequest } from './wire.ts';
 import { Worker } from './worker.ts';
 
-/** The jobs of one name at one member. It passes requests to its sender and its worker, and makes both known. */
+const WITHOUT_SENDER = { waiting: 0, oldestWaitingMs: 0, finished: 0, failed: 0, repeated: 0 };
+
+/** The jobs of one name at one member. It passes requests and changes of members to its sender and its worker. */
 export class Endpoint {
   readonly #channel: Channel;
-  readonly #seek: Greeter;
   readonly #here: Greeter;
+  readonly #onUnused: () => void;
   #sender: Sender | undefined;
-  #lastWorker: Worker | undefined;
+  #worker: Worker | undefined;
 
-  constructor(cluster: Cluster, shared: Shared, name: string) {
-    this.#channel = new Channel(cluster, shared, name);
-    this.#seek = new Greeter(this.#channel, 'seek');
+  constructor(shared: Shared, name: string, onUnused: () => void) {
+    this.#channel = new Channel(shared, name);
     this.#here = new Greeter(this.#channel, 'here');
-    cluster.answer((question) => this.#answer(question), { topic: this.#channel.topic });
+    this.#onUnused = onUnused;
+    shared.cluster.answer((question) => this.#answer(question), { topic: this.#channel.topic });
   }
 
   get sender(): Sender {
-    if (hasEnded(this.#channel.cluster)) throw this.#channel.stopped();
-    if (!this.#sender) {
-      this.#sender = new Sender(this.#channel, this.#seek);
-      this.#seek.greetAll();
-    }
+    this.#sender ??= new Sender(this.#channel);
     return this.#sender;
+  }
+
+  get stats(): JobStats {
+    const { running = 0, concurrency: slots = 0 } = this.#worker?.slots ?? {};
+    return { name: this.#channel.name, running, slots, ...(this.#sender?.stats ?? WITHOUT_SENDER) };
   }
 
   work(handler: JobHandler<unknown, unknown>, concurrency: number): JobWorker {
     const channel = this.#channel;
-    if (hasEnded(channel.cluster)) throw channel.stopped();
+    const { cluster, directory, name } = channel;
     if (this.#worker)
       throw channel.error('ERR_ARGUMENT_INVALID', 'this member has a worker already; await its close() first');
-    const worker = new Worker(channel, handler, concurrency);
-    this.#lastWorker = worker;
+    try {
+      if (cluster.jobWorkers.size >= WORKERS_MAX)
+        throw channel.error('ERR_ARGUMENT_INVALID', `this member has ${WORKERS_MAX} workers already`);
+      directory.announce(name);
+    } catch (error) {
+      this.#releaseIfUnused();
+      throw error;
+    }
+    const worker = new Worker(channel, handler, concurrency, () => {
+      this.#worker = undefined;
+      forget();
+      if (!hasEnded(cluster)) directory.withdraw(name);
+      this.#releaseIfUnused();
+    });
+    const handle: JobWorker = { close: () => worker.close() };
+    const forget = cluster.jobWorkers.add(handle, worker);
+    this.#worker = worker;
     this.#here.greetAll();
-    const handle: JobWorker = { close: () => worker.close().then(forget) };
-    const forget = channel.cluster.jobWorkers.add(handle, () => worker.retire());
     return handle;
   }
 
-  /** Both sides greet, because either may learn of the other before its program has called jobs(). */
+  onOffer(member: string): void {
+    this.#sender?.pool.onChange(member);
+  }
+
   onJoin(member: string): void {
-    if (this.#sender) this.#seek.greet(member);
+    this.#sender?.pool.onJoin(member);
+    this.#worker?.onMemberChange(member);
     if (this.#worker) this.#here.greet(member);
   }
 
   onGone(member: string): void {
-    this.#sender?.onGone(member);
+    this.#sender?.pool.onChange(member);
+    this.#worker?.onMemberChange(member);
   }
 
-  get #worker(): Worker | undefined {
-    return this.#lastWorker?.hasEnded ? undefined : this.#lastWorker;
+  stop(): void {
+    this.#sender?.stop();
+    void this.#worker?.close();
+  }
+
+  #releaseIfUnused(): void {
+    if (this.#sender || this.#worker) return;
+    this.#channel.cluster.answer(undefined, { topic: this.#channel.topic });
+    this.#onUnused();
   }
 
   #answer({ from, data }: Question): string | Promise<string> {
@@ -66,9 +94,8 @@ export class Endpoint {
     }
     if (request.type === 'poll') return this.#worker?.onPoll(from, request) ?? GONE;
     if (request.type === 'nudge') this.#worker?.onNudge(from, request);
-    else if (request.type === 'report') this.#sender?.onLateReport(from, request);
-    else if (request.type === 'here') this.#sender?.onWorker(from);
-    // The answer to `seek` cannot say this: ask() returns its answers only when the slowest member has given one.
+    else if (request.type === 'report') this.#sender?.pool.onLateReport(from, request);
+    else if (request.type === 'here') this.#sender?.pool.onGreeting(from);
     else if (this.#worker) this.#here.greet(from);
     return '';
   }

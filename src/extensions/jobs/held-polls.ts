@@ -16,6 +16,10 @@ export class HeldPolls {
     return new Promise((resolve) => this.#answers.set(session, resolve));
   }
 
+  has(session: object): boolean {
+    return this.#answers.has(session);
+  }
+
   /** Returns false when no request of this session waits. */
   answer(session: object, answer: string): boolean {
     this.#answers.get(session)?.(answer);

@@ -6,12 +6,17 @@ import type { Encoded } from './wire.ts';
 export interface Job extends Encoded {
   readonly serial: number;
   readonly settings: SubmitSettings;
-  /** The sender's count of ticks at the submission. */
+  /** What it counts toward the limit of the queue, bytes. */
+  readonly cost: number;
+  /** The time of the submission, and the sender's count of ticks then. */
+  readonly submittedMs: number;
   readonly tick: number;
   readonly resolve: (result: unknown) => void;
   readonly reject: (error: Error) => void;
   /** The attempt that runs, or that is next while the job waits. */
   attempt: number;
+  /** The lost attempts that count toward `attempts`. */
+  losses: number;
   isSettled: boolean;
   /** The worker that has the job; undefined while it waits. */
   worker: { abort(job: Job): void } | undefined;
@@ -25,10 +30,17 @@ export class JobQueue {
   first: Job | undefined;
   #last: Job | undefined;
 
-  /** A new job goes to the end. One that returns from a worker finds its place near the front. */
-  add(job: Job): void {
-    let next = this.#last && this.#last.serial > job.serial ? this.first : undefined;
-    while (next && next.serial < job.serial) next = next.next;
+  /** Merges jobs that return from a worker into the queue, in one pass. */
+  merge(jobs: readonly Job[]): void {
+    let next = this.first;
+    for (const job of jobs.toSorted((a, b) => a.serial - b.serial)) {
+      while (next && next.serial < job.serial) next = next.next;
+      this.add(job, next);
+    }
+  }
+
+  /** Adds a job before `next`, or at the end. */
+  add(job: Job, next?: Job): void {
     job.next = next;
     job.previous = next ? next.previous : this.#last;
     if (job.previous) job.previous.next = job;

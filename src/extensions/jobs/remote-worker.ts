@@ -1,71 +1,121 @@
 import { nextTick } from 'node:process';
 import { type BackoffPolicy, backoffMs } from '../../core/util/backoff.ts';
-import { remoteError } from '../../features/shards/remote-error.ts';
-import { ASK_MS, type Channel } from './channel.ts';
+import { remoteError, textOfThrown } from '../../features/shards/remote-error.ts';
+import { type Channel, hasEnded } from './channel.ts';
+import { isOfferOf } from './directory.ts';
 import type { Job, JobQueue } from './job-queue.ts';
-import { hasEnded, TICK_MS } from './sleeper.ts';
 import {
   BATCH_BYTES,
   BATCH_MAX,
-  ENDING,
+  type Demand,
   ENTRY_BYTES,
+  EXTRAS_BYTES,
   encodePoll,
   type LateReport,
+  NEWS,
   type Nudge,
   parseReport,
   type Report,
+  SOLO,
+  type Solo,
 } from './wire.ts';
 
-/** A living member that is not stalled counts as unreachable when it has answered no poll for this long, ms. */
+/** A living member that is not stalled counts as unreachable when its polls have failed for this long, ms. */
 export const UNREACHABLE_MS = 30_000;
 const POLL_AGAIN: BackoffPolicy = { firstMs: 25, maxMs: 400 };
-/** An open poll is asked again after this many ticks, to tell a long job from silence and to fetch a lost report. */
-const LATER_TICKS = 3;
+/** An open poll is asked again after this time, to tell a long job from silence, ms. */
+const CHECK_MS = 5000;
+/** A worker of 0.8.0 offers slots only to a sender that asks again this often, ms. */
+const GREETED_CHECK_MS = 750;
 
-/** What a RemoteWorker needs from its sender. */
+/** Why a session has ended. `absent`: the member has no worker. `ended`: it has none that knows the session. */
+export type Loss = keyof typeof LOSSES;
+const LOSSES = {
+  absent: 'has ended',
+  ended: 'has ended',
+  gone: 'has died or left',
+  unreachable: 'could not be reached',
+};
+
+/** What the sessions need from their sender. */
 export interface SenderPort {
   readonly channel: Channel;
   readonly boot: string;
   readonly queue: JobQueue;
-  /** The number of slots to ask for. */
-  readonly share: number;
+  /** The waiting jobs that have to run alone. */
+  readonly soloQueue: JobQueue;
+  readonly waiting: number;
   resolve(job: Job, result: unknown): void;
   reject(job: Job, error: Error): void;
   /** These jobs have not started. */
   onRefused(jobs: readonly Job[]): void;
   /** The session has ended, and these jobs may have started. */
-  onLost(member: string, jobs: readonly Job[], why: string): void;
-  /** This member has left or stopped. */
-  onStopped(jobs: readonly Job[]): void;
+  onLost(member: string, jobs: readonly Job[], why: string, isShutdown: boolean): void;
+  setHasWorker(hasWorker: boolean): void;
+}
+
+export interface PoolPort {
+  /** The number of workers. */
+  readonly size: number;
+  planSearch(): void;
+  onChange(member: string): void;
+  onLost(worker: RemoteWorker, loss: Loss): void;
 }
 
 /** A sender's session with one worker. It polls while it has jobs there, or jobs that wait. */
 export class RemoteWorker {
   readonly member: string;
+  /** The offer that announced the worker; undefined for a worker of 0.8.0. */
+  readonly offer: string | undefined;
   /** True while no poll is open or planned. */
   isIdle = true;
   /** True while the worker knows that jobs wait. */
   isAsked = false;
+  /** True from the end of an earlier session by silence until the first answer. Until then it counts as no worker. */
+  isUnreachable = false;
+  solo: Solo = SOLO.no;
   readonly #sender: SenderPort;
+  readonly #pool: PoolPort;
   readonly #session: number;
+  /**
+   * True when last attempts take ordinary slots. A worker of 0.8.0 knows no others, and this member's own may be running
+   * the job that awaits them.
+   */
+  readonly #ignoresSolo: boolean;
   /** The jobs that were sent and have no result yet, by serial. */
   readonly #jobs = new Map<number, Job>();
   readonly #aborts: number[] = [];
   #turn = 0;
+  #nudges = 0;
+  #isEnding = false;
   /** The jobs of the open poll. It is undefined once the poll has its report, or the session has ended. */
   #sent: readonly Job[] | undefined;
+  #hasEnded = false;
+  #mustCheck = false;
+  /** Set during a pause. */
   #wake: (() => void) | undefined;
+  /** Set while polls fail. */
+  #cancelSilence: (() => void) | undefined;
 
-  constructor(sender: SenderPort, member: string, session: number) {
+  constructor(sender: SenderPort, pool: PoolPort, member: string, offer: string | undefined, session: number) {
     this.#sender = sender;
+    this.#pool = pool;
     this.member = member;
+    this.offer = offer;
     this.#session = session;
+    this.#ignoresSolo = offer === undefined || member === sender.channel.cluster.name;
   }
 
   askForSlots(): void {
-    this.isAsked = true;
-    if (this.isIdle) void this.#poll(0);
+    this.isAsked = this.#sender.queue.size > 0;
+    if (this.isIdle) void this.#poll(0, false);
     else this.#nudge();
+  }
+
+  askForSolo(solo: Solo): void {
+    if (solo === this.solo) return;
+    this.solo = solo;
+    if (solo !== SOLO.no || !this.isIdle) this.askForSlots();
   }
 
   /** The abort travels in the next poll, so that it is not lost and cannot overtake its job. */
@@ -77,88 +127,148 @@ export class RemoteWorker {
     if (this.#sent && session === this.#session && turn === this.#turn) this.#onReport(report, this.#sent);
   }
 
-  /** Ends the wait for a late report. */
-  wake(): void {
+  /** Asks the open poll again without a pause. */
+  check(): void {
+    this.#mustCheck = true;
     this.#wake?.();
-    this.#wake = undefined;
   }
 
+  /** Ends the session, and returns the jobs that have no result. */
+  end(): Job[] {
+    this.#hasEnded = true;
+    this.#sent = undefined;
+    this.#endSilence();
+    this.#wake?.();
+    return [...this.#jobs.values()];
+  }
+
+  /** Each worker is asked for an equal share, so that a few jobs do not all go to the first that answers. */
+  #demand(isUrgent: boolean): Demand {
+    const { queue, waiting } = this.#sender;
+    const want = Math.min(BATCH_MAX, Math.ceil((this.#ignoresSolo ? waiting : queue.size) / this.#pool.size));
+    return { want, solo: this.#ignoresSolo ? SOLO.no : this.solo, isUrgent };
+  }
+
+  /** It is repeated until it arrives, or a later nudge or poll has replaced it. */
   #nudge(): void {
-    const nudge: Nudge = { type: 'nudge', want: this.#sender.share, isUrgent: this.#aborts.length > 0 };
-    void this.#sender.channel.ask([this.member], JSON.stringify(nudge));
+    const [turn, serial] = [this.#turn, ++this.#nudges];
+    void this.#sender.channel.deliver([this.member], () => {
+      if (!this.#sent || turn !== this.#turn || serial !== this.#nudges) return undefined;
+      return JSON.stringify({ type: 'nudge', ...this.#demand(this.#aborts.length > 0) } satisfies Nudge);
+    });
   }
 
   /** Fills the offered slots, and waits for the next report. */
-  async #poll(offer: number): Promise<void> {
-    const sender = this.#sender;
-    const { channel, queue, boot } = sender;
+  async #poll(offer: number, isSoloOffer: boolean): Promise<void> {
+    const { channel, queue, soloQueue, boot } = this.#sender;
     const aborts = this.#aborts.splice(0, BATCH_MAX);
+    const from = soloQueue.size > 0 && (isSoloOffer || this.#ignoresSolo) ? soloQueue : queue;
     // If this thread was blocked, the worker may have gone since its offer. Jobs sent there would lose an attempt.
-    const sent = queue.take(channel.living(this.member) ? offer : 0, BATCH_BYTES - aborts.length * ENTRY_BYTES);
+    const count = channel.living(this.member) ? offer : 0;
+    const sent = from.take(count, BATCH_BYTES + EXTRAS_BYTES - aborts.length * ENTRY_BYTES);
+    let isUrgent = false;
     for (const job of sent) {
       job.worker = this;
       this.#jobs.set(job.serial, job);
+      if (job.settings.onStart) isUrgent = true;
     }
-    const want = sender.share;
+    if (from === soloQueue) this.#pool.planSearch();
     this.isIdle = false;
-    this.isAsked = want > 0;
-    const poll = encodePoll({ boot, session: this.#session, turn: ++this.#turn, want, aborts }, sent);
+    this.isAsked = queue.size > 0;
+    const { want, solo } = this.#demand(isUrgent);
+    const isSolo = isSoloOffer && from === soloQueue;
+    const turn = ++this.#turn;
+    const poll = encodePoll({ boot, session: this.#session, turn, want, solo, isUrgent, isSolo, aborts }, sent);
     this.#sent = sent;
-    for (let isFirst = true, failures = 0, silentMs = 0; this.#sent === sent; isFirst = false) {
+    for (let isFirst = true, failures = 0; this.#sent === sent; isFirst = false) {
+      this.#mustCheck = false;
       const outcome = await channel.ask([this.member], poll);
-      // A late report can overtake the answer.
-      if (this.#sent !== sent) return;
-      if (!outcome) return this.#stop();
+      // A late report can overtake the answer. A member that has ended rejects its jobs when it stops.
+      if (this.#sent !== sent || !outcome) return;
       const answer = outcome.answers.get(this.member);
       const report = answer && parseReport(answer);
       if (typeof report === 'object') return this.#onReport(report, sent);
       if (report === 'gone' || outcome.unable.length > 0) {
         // An earlier request may have started them.
         if (isFirst) this.#takeBack(sent);
-        return this.#lose('has ended');
+        return this.#lose(turn === 1 ? 'absent' : 'ended');
       }
       if (answer && !report) channel.onInvalid(this.member);
       const member = channel.living(this.member);
-      if (!member) return hasEnded(channel.cluster) ? this.#stop() : this.#lose('has died or left');
-      failures = report ? 0 : failures + 1;
-      const pauseMs = backoffMs(POLL_AGAIN, failures, 0);
+      const hasRestarted = member && !report && this.offer !== undefined && !isOfferOf(this.offer, member);
+      if (!member || hasRestarted) return hasEnded(channel.cluster) ? undefined : this.#lose('gone');
       // A member that refuses a request has been reached, and a handler that blocks its thread is a job that runs long.
-      if (report || outcome.errors.size > 0 || member.stalled) silentMs = 0;
-      else silentMs += outcome.silent.length > 0 ? ASK_MS : pauseMs;
-      if (silentMs >= UNREACHABLE_MS) return this.#lose('could not be reached');
-      await (report ? this.#awaitLateReport() : channel.sleeper.sleep(pauseMs));
+      if (report || outcome.errors.size > 0 || member.stalled) this.#endSilence();
+      else this.#cancelSilence ??= channel.timers.afterTicks(UNREACHABLE_MS, () => this.#lose('unreachable'));
+      if (report) this.#onReached();
+      failures = report ? 0 : failures + 1;
+      if (!this.#mustCheck) await this.#pause(report ? this.#checkMs : backoffMs(POLL_AGAIN, failures, 0));
     }
   }
 
-  /** Resolves at wake(), or when it is time to ask again. */
-  async #awaitLateReport(): Promise<void> {
-    for (let ticks = 0, isWaiting = true; isWaiting && ticks < LATER_TICKS; ticks++)
-      isWaiting = await new Promise<boolean>((resolve) => {
-        this.#wake = () => resolve(false);
-        void this.#sender.channel.sleeper.sleep(TICK_MS).then(resolve);
-      });
+  /** Of the workers that run none of its jobs, a sender checks only one in each CHECK_MS. */
+  get #checkMs(): number {
+    if (this.offer === undefined) return GREETED_CHECK_MS;
+    return this.#jobs.size > 0 ? CHECK_MS : CHECK_MS * this.#pool.size;
   }
 
-  #onReport({ taken, offer, results }: Report, sent: readonly Job[]): void {
+  #pause(ms: number): Promise<void> {
+    return new Promise((resolve) => {
+      const cancel = this.#sender.channel.timers.after(ms, () => this.#wake?.());
+      this.#wake = () => {
+        this.#wake = undefined;
+        resolve(cancel());
+      };
+    });
+  }
+
+  #endSilence(): void {
+    this.#cancelSilence?.();
+    this.#cancelSilence = undefined;
+  }
+
+  #onReached(): void {
+    if (this.isUnreachable) this.#pool.planSearch();
+    this.isUnreachable = false;
+  }
+
+  #onReport({ taken, offer, results, isSolo = false, isEnding = false }: Report, sent: readonly Job[]): void {
     const sender = this.#sender;
+    const { member } = this;
     this.#sent = undefined;
-    this.wake();
+    this.#isEnding = isEnding;
+    this.#endSilence();
+    this.#onReached();
+    this.#wake?.();
     if (taken < sent.length) this.#takeBack(sent.slice(taken));
-    for (const [serial, ending, value] of results) {
+    for (const job of sent.slice(0, taken))
+      if (job.settings.onStart) void this.#notify(job, 'onStart', { member, attempt: job.attempt });
+    for (const [serial, news, value] of results) {
       const job = this.#jobs.get(serial);
       if (!job) continue;
-      this.#jobs.delete(serial);
-      if (ending === ENDING.returned) sender.resolve(job, value);
-      else if (ending === ENDING.threw) sender.reject(job, remoteError(Object(value), this.member));
+      if (news !== NEWS.progress) this.#jobs.delete(serial);
+      if (news === NEWS.progress) void this.#notify(job, 'onProgress', value);
+      else if (news === NEWS.returned) sender.resolve(job, value);
+      else if (news === NEWS.threw) sender.reject(job, remoteError(Object(value), member));
       else sender.reject(job, this.#unsendable(value));
     }
     // The callers run first, so that their next jobs can use the offer.
     nextTick(() => {
+      if (this.#hasEnded) return;
       // The next poll also acknowledges the results, and gives unused slots back.
-      if (results.length + offer + this.#jobs.size + sender.queue.size > 0) return void this.#poll(offer);
+      if (results.length + offer + this.#jobs.size + sender.waiting > 0) return void this.#poll(offer, isSolo);
       this.isIdle = true;
       this.isAsked = false;
+      this.#pool.onChange(member);
     });
+  }
+
+  async #notify(job: Job, callback: 'onStart' | 'onProgress', value: unknown): Promise<void> {
+    try {
+      if (!job.isSettled) await job.settings[callback]?.(value as never);
+    } catch (error) {
+      this.#sender.channel.warn(callback, `has thrown: ${textOfThrown(error)}`);
+    }
   }
 
   #unsendable(why: unknown): Error {
@@ -171,13 +281,10 @@ export class RemoteWorker {
     this.#sender.onRefused(jobs);
   }
 
-  #lose(why: string): void {
-    this.#sent = undefined;
-    this.#sender.onLost(this.member, [...this.#jobs.values()], why);
-  }
-
-  #stop(): void {
-    this.#sender.onStopped([...this.#jobs.values()]);
-    this.#lose('was given up');
+  #lose(loss: Loss): void {
+    const { member } = this;
+    const isShutdown = this.#isEnding || this.#sender.channel.cluster.member(member)?.status === 'left';
+    this.#sender.onLost(member, this.end(), LOSSES[loss], isShutdown);
+    this.#pool.onLost(this, loss);
   }
 }

@@ -1,12 +1,13 @@
 import { toJson } from '../../core/util/json-text.ts';
 import { encodeThrown, textOfThrown } from '../../features/shards/remote-error.ts';
 import type { JobContext, JobHandler } from './types.ts';
-import { ENDING, type Encoded, encodeResult } from './wire.ts';
+import { type Encoded, encodeNews, NEWS } from './wire.ts';
 
 /** The context of one run of a job. Its signal is created on demand, because that costs more than an empty job. */
 export class Run implements JobContext {
   readonly id: string;
   readonly attempt: number;
+  readonly progress: (value: unknown) => void;
   declare readonly signal: AbortSignal;
   #controller: AbortController | undefined;
 
@@ -19,16 +20,22 @@ export class Run implements JobContext {
     },
   };
 
-  constructor(id: string, attempt: number) {
+  constructor(id: string, attempt: number, progress: (value: unknown) => void) {
     this.id = id;
     this.attempt = attempt;
+    this.progress = progress;
     Object.defineProperty(this, 'signal', Run.#SIGNAL);
   }
 
   /** Static, so that a handler does not find it in its context. */
-  static abort(run: Run): void {
-    run.#controller ??= new AbortController();
-    run.#controller.abort();
+  static abort(runs: Iterable<Run | undefined>, why: string): void {
+    let reason: DOMException | undefined;
+    for (const run of runs) {
+      if (!run) continue;
+      reason ??= new DOMException(`this attempt of the job was aborted, because ${why}`, 'AbortError');
+      run.#controller ??= new AbortController();
+      run.#controller.abort(reason);
+    }
   }
 }
 
@@ -48,9 +55,9 @@ export async function outcomeOf(
     value = error;
   }
   try {
-    if (hasThrown) return encodeResult(serial, ENDING.threw, encodeThrown(value));
-    return encodeResult(serial, ENDING.returned, value === undefined ? undefined : toJson(value, 'result'));
+    if (hasThrown) return encodeNews(serial, NEWS.threw, encodeThrown(value));
+    return encodeNews(serial, NEWS.returned, value === undefined ? undefined : toJson(value, 'result'));
   } catch (error) {
-    return encodeResult(serial, ENDING.unsendable, JSON.stringify(textOfThrown(error)));
+    return encodeNews(serial, NEWS.unsendable, JSON.stringify(textOfThrown(error)));
   }
 }

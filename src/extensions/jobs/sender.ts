@@ -2,74 +2,151 @@ import { Buffer } from 'node:buffer';
 import { errorMessage } from '../../core/util/error-message.ts';
 import { toJson } from '../../core/util/json-text.ts';
 import { WatchedSignals } from '../../core/util/watched-signals.ts';
+import type { JobStats } from '../../index.ts';
 import type { SubmitSettings } from './arguments.ts';
-import { batched } from './batched.ts';
-import type { Channel } from './channel.ts';
-import type { Greeter } from './greeter.ts';
+import { type Channel, hasEnded, stopped } from './channel.ts';
 import { type Job, JobQueue } from './job-queue.ts';
-import { RemoteWorker, type SenderPort } from './remote-worker.ts';
-import { TICK_MS } from './sleeper.ts';
-import { BATCH_MAX, bootOf, ENTRY_BYTES, JOB_BYTES_MAX, type LateReport } from './wire.ts';
+import type { SenderPort } from './remote-worker.ts';
+import { TICK_MS } from './timers.ts';
+import { bootOf, ENTRY_BYTES, JOB_BYTES_MAX, withExtras } from './wire.ts';
+import { WorkerPool } from './worker-pool.ts';
 
 /** The memory for the unsettled jobs of one name, and what each counts beside its JSON, bytes. */
 export const JOB_QUEUE_BYTES = 128 * 1024 * 1024;
 export const JOB_COST_BYTES = 512;
+/** What a job counts in addition for each of these: a signal of its own, callbacks, and interceptors, bytes. */
+export const JOB_HOOK_BYTES = 1536;
 /** How long a job waits while there is no worker at all, ms. */
 export const NO_WORKER_MS = 10_000;
-/** While jobs wait, twice as many workers are asked for a slot after each such time, ms. */
-const WIDEN_MS = 2;
+/** This many attempts may end in a shutdown without counting. The job itself may be what makes its workers shut down. */
+export const UNCOUNTED_ATTEMPTS = 20;
 
-/** Keeps the jobs that this member has submitted until they settle, and asks workers for slots. */
+/** Keeps the jobs that this member has submitted until they settle. */
 export class Sender implements SenderPort {
   readonly channel: Channel;
   readonly boot: string;
   readonly queue = new JobQueue();
-  readonly #seek: Greeter;
-  /** By member. The one that was asked longest ago comes first. */
-  readonly #workers = new Map<string, RemoteWorker>();
-  /** The members whose session this sender has ended. Their workers may not know that. */
-  readonly #givenUp = new Set<string>();
+  readonly soloQueue = new JobQueue();
+  readonly pool: WorkerPool;
   readonly #signals = new WatchedSignals<Job>((job, signal) => this.#abort(job, signal));
-  readonly #planSearch = batched(() => this.#search());
+  readonly #counters = { finished: 0, failed: 0, repeated: 0 };
   #serial = 0;
-  #sessions = 0;
   #bytes = 0;
-  /** The number of workers to ask for each waiting job. */
-  #breadth = 1;
-  #isWidening = false;
   /** Ticks pass only while jobs wait and there is no worker. */
   #tick = 0;
   #lastWorkerTick = 0;
-  #isTicking = false;
+  #cancelTick: (() => void) | undefined;
 
-  constructor(channel: Channel, seek: Greeter) {
-    this.#seek = seek;
+  constructor(channel: Channel) {
     this.channel = channel;
     this.boot = bootOf(channel.cluster.self);
+    this.pool = new WorkerPool(this);
+  }
+
+  get waiting(): number {
+    return this.queue.size + this.soloQueue.size;
+  }
+
+  get stats(): Omit<JobStats, 'name' | 'running' | 'slots'> {
+    const nowMs = this.channel.timers.clock.now();
+    const oldestMs = Math.min(this.queue.first?.submittedMs ?? nowMs, this.soloQueue.first?.submittedMs ?? nowMs);
+    return { waiting: this.waiting, oldestWaitingMs: Math.round(nowMs - oldestMs), ...this.#counters };
   }
 
   /** Throws when the job is refused. */
   submit(value: unknown, settings: SubmitSettings): Promise<unknown> {
-    const { signal } = settings;
-    if (signal?.aborted) throw this.#aborted(signal);
-    const text = this.#textOf(value);
-    const size = Buffer.byteLength(text);
+    const { cluster, name } = this.channel;
+    const { clock, interceptors } = cluster.jobWorkers;
+    const json = this.#valid(() => toJson(value, 'job'));
+    const size = Buffer.byteLength(json);
     if (size > JOB_BYTES_MAX)
       throw this.channel.error('ERR_MESSAGE_TOO_LARGE', `job: expected at most ${JOB_BYTES_MAX} bytes, got ${size}`);
-    if (this.#bytes + size + JOB_COST_BYTES > JOB_QUEUE_BYTES)
-      throw this.channel.error('ERR_SEND_QUEUE_FULL', `the queue is full, with ${this.queue.size} waiting jobs`);
-    this.#bytes += size + JOB_COST_BYTES;
-    if (this.queue.size === 0) this.#breadth = 1;
+    if (interceptors.isEmpty) return clock.during(this.#enqueue(json, size, settings, undefined));
+    const headers = { method: 'submit' };
+    const call = { side: 'caller', name, key: settings.id ?? '', from: cluster.name, headers } as const;
+    return clock.during(interceptors.around(call, () => this.#enqueue(json, size, settings, headers)));
+  }
+
+  resolve(job: Job, result: unknown): void {
+    if (!this.#settle(job)) return;
+    this.#counters.finished++;
+    job.resolve(result);
+  }
+
+  reject(job: Job, error: Error): void {
+    if (!this.#settle(job)) return;
+    this.#counters.failed++;
+    job.reject(error);
+  }
+
+  onRefused(jobs: readonly Job[]): void {
+    for (const job of jobs) job.worker = undefined;
+    for (const queue of [this.queue, this.soloQueue])
+      queue.merge(jobs.filter((job) => !job.isSettled && this.#queueOf(job) === queue));
+    this.pool.planSearch();
+  }
+
+  onLost(member: string, jobs: readonly Job[], why: string, isShutdown: boolean): void {
+    for (const job of jobs) {
+      const { attempts } = job.settings;
+      if (!isShutdown || attempts === 1 || job.attempt - job.losses > UNCOUNTED_ATTEMPTS) job.losses++;
+      if (job.losses === attempts) {
+        const message = `the worker ${JSON.stringify(member)} ${why} during attempt ${job.attempt}, the last one`;
+        this.reject(job, this.channel.error('ERR_OUTCOME_UNKNOWN', `${message}; the job may have run`));
+      }
+      if (!job.isSettled) this.#counters.repeated++;
+      job.attempt++;
+    }
+    this.onRefused(jobs);
+  }
+
+  /** Starts or ends the wait for a first worker. */
+  setHasWorker(hasWorker: boolean): void {
+    if (hasWorker) {
+      this.#cancelTick?.();
+      this.#cancelTick = undefined;
+    } else if (!this.#cancelTick && this.waiting > 0) {
+      this.#lastWorkerTick = this.#tick;
+      this.#cancelTick = this.channel.timers.after(TICK_MS, () => this.#onTick());
+    }
+  }
+
+  stop(): void {
+    const error = stopped(this.channel.name);
+    const waiting = [this.queue, this.soloQueue].flatMap((queue) => queue.take(queue.size, Number.POSITIVE_INFINITY));
+    for (const job of [...this.pool.stop(), ...waiting]) this.reject(job, error);
+  }
+
+  #enqueue(json: string, size: number, settings: SubmitSettings, headers?: Record<string, string>): Promise<unknown> {
+    const { signal, id, onStart, onProgress } = settings;
+    // An interceptor may have waited.
+    if (headers && hasEnded(this.channel.cluster)) throw stopped(this.channel.name);
+    if (signal?.aborted) throw this.#aborted(signal);
+    const hasExtras = id !== undefined || onProgress !== undefined || headers !== undefined;
+    const text = hasExtras
+      ? this.#valid(() => withExtras(json, { id, hasProgress: onProgress && true, headers }))
+      : json;
+    const bytes = hasExtras ? Buffer.byteLength(text) : size;
+    const hooks =
+      Number(!!signal && !this.#signals.has(signal)) + Number(!!(onStart ?? onProgress)) + Number(!!headers);
+    // One character outside ASCII can make V8 keep two bytes for each.
+    const cost = (bytes > text.length ? 2 : 1) * text.length + JOB_COST_BYTES + hooks * JOB_HOOK_BYTES;
+    if (this.#bytes + cost > JOB_QUEUE_BYTES)
+      throw this.channel.error('ERR_SEND_QUEUE_FULL', `the queue is full, with ${this.waiting} waiting jobs`);
+    this.#bytes += cost;
     return new Promise((resolve, reject) => {
       const job: Job = {
         text,
-        bytes: size + ENTRY_BYTES,
+        bytes: bytes + ENTRY_BYTES,
         serial: ++this.#serial,
         settings,
+        cost,
+        submittedMs: this.channel.timers.clock.now(),
         tick: this.#tick,
         resolve,
         reject,
         attempt: 1,
+        losses: 0,
         isSettled: false,
         worker: undefined,
         previous: undefined,
@@ -77,147 +154,46 @@ export class Sender implements SenderPort {
       };
       this.queue.add(job);
       if (signal) this.#signals.add(signal, job);
-      this.#planSearch();
+      this.pool.onSubmitted();
     });
   }
 
-  /** A member has said that it has a worker. */
-  onWorker(member: string): void {
-    if (this.#workers.has(member) || !this.channel.living(member)) return;
-    // Only a poll notices that a worker is gone, and an idle sender has none.
-    for (const [name, worker] of this.#workers)
-      if (worker.isIdle && !this.channel.living(name)) this.#workers.delete(name);
-    const worker = new RemoteWorker(this, member, ++this.#sessions);
-    this.#workers.set(member, worker);
-    // A first poll replaces the old session, for whose results the worker's close() would wait.
-    if (this.#givenUp.delete(member)) worker.askForSlots();
-    this.#planSearch();
-  }
-
-  onLateReport(member: string, late: LateReport): void {
-    if (late.boot === this.boot) this.#workers.get(member)?.onLateReport(late);
-  }
-
-  /** A member has died or left. */
-  onGone(member: string): void {
-    this.#workers.get(member)?.wake();
-  }
-
-  /** Each worker is asked for an equal share, so that a few jobs do not all go to the first that answers. */
-  get share(): number {
-    return Math.min(BATCH_MAX, Math.ceil(this.queue.size / this.#workers.size));
-  }
-
-  resolve(job: Job, result: unknown): void {
-    if (this.#settle(job)) job.resolve(result);
-  }
-
-  reject(job: Job, error: Error): void {
-    if (this.#settle(job)) job.reject(error);
-  }
-
-  onRefused(jobs: readonly Job[]): void {
-    // From the last to the first, each finds its place at once.
-    for (const job of jobs.toSorted((a, b) => b.serial - a.serial)) {
-      job.worker = undefined;
-      if (!job.isSettled) this.queue.add(job);
-    }
-    this.#planSearch();
-  }
-
-  onLost(member: string, jobs: readonly Job[], why: string): void {
-    this.#workers.delete(member);
-    for (const name of this.#givenUp) if (!this.channel.cluster.member(name)) this.#givenUp.delete(name);
-    this.#givenUp.add(member);
-    for (const job of jobs) {
-      const { attempts } = job.settings;
-      if (job.attempt++ < attempts) continue;
-      const message = `the worker ${JSON.stringify(member)} ${why} during attempt ${attempts} of ${attempts}`;
-      this.reject(job, this.channel.error('ERR_OUTCOME_UNKNOWN', `${message}; the job may have run`));
-    }
-    this.onRefused(jobs);
-    // It may have a new worker, or become reachable again.
-    this.#seek.greet(member);
-  }
-
-  onStopped(jobs: readonly Job[]): void {
-    const error = this.channel.stopped();
-    for (const job of [...jobs, ...this.queue.take(this.queue.size, Number.POSITIVE_INFINITY)]) this.reject(job, error);
-  }
-
-  /** Asks further workers for a slot. One job does not ask them all, since most would reserve a slot in vain. */
-  #search(): void {
-    if (this.queue.size === 0) return;
-    if (this.#workers.size === 0) void this.#awaitWorker();
-    else {
-      const unasked: RemoteWorker[] = [];
-      for (const worker of this.#workers.values()) if (!worker.isAsked) unasked.push(worker);
-      const missing = this.queue.size * this.#breadth - (this.#workers.size - unasked.length);
-      for (const worker of unasked.splice(0, missing)) {
-        this.#workers.delete(worker.member);
-        this.#workers.set(worker.member, worker);
-        worker.askForSlots();
-      }
-      if (unasked.length > 0) void this.#widen();
-    }
-  }
-
-  async #widen(): Promise<void> {
-    if (this.#isWidening) return;
-    this.#isWidening = true;
-    const { first } = this.queue;
-    const isRunning = await this.channel.sleeper.sleep(WIDEN_MS);
-    this.#isWidening = false;
-    if (!isRunning) return this.onStopped([]);
-    if (first && this.queue.first === first) this.#breadth *= 2;
-    this.#search();
-  }
-
-  async #awaitWorker(): Promise<void> {
-    if (this.#isTicking) return;
-    this.#isTicking = true;
-    this.#lastWorkerTick = this.#tick;
-    const sessions = this.#sessions;
-    // A worker that has come and gone during a tick also starts the wait anew.
-    while (this.queue.size > 0 && this.#sessions === sessions) {
-      if (!(await this.channel.sleeper.sleep(TICK_MS))) this.onStopped([]);
-      else if (this.#sessions === sessions) this.#onTick();
-    }
-    this.#isTicking = false;
-    this.#search();
+  /** A last attempt runs alone, because the earlier ones may have been lost to another job that kills its worker. */
+  #queueOf({ losses, settings }: Job): JobQueue {
+    return losses > 0 && losses === settings.attempts - 1 ? this.soloQueue : this.queue;
   }
 
   #onTick(): void {
-    const lastTick = ++this.#tick - NO_WORKER_MS / TICK_MS;
-    for (
-      let job = this.queue.first;
-      job && Math.max(job.tick, this.#lastWorkerTick) < lastTick;
-      job = this.queue.first
-    ) {
-      this.queue.remove(job);
-      const outcome = job.attempt > 1 ? 'the job may have run on an earlier one' : 'the job did not run';
-      this.reject(job, this.channel.error('ERR_NO_WORKER', `there was no worker for ${NO_WORKER_MS} ms; ${outcome}`));
-    }
+    if (!this.channel.directory.isIncomplete) this.#tick++;
+    const lastTick = this.#tick - NO_WORKER_MS / TICK_MS;
+    for (const queue of [this.soloQueue, this.queue])
+      for (let job = queue.first; job && Math.max(job.tick, this.#lastWorkerTick) < lastTick; job = queue.first) {
+        queue.remove(job);
+        const outcome = job.attempt > 1 ? 'the job may have run on an earlier one' : 'the job did not run';
+        this.reject(job, this.channel.error('ERR_NO_WORKER', `there was no worker for ${NO_WORKER_MS} ms; ${outcome}`));
+      }
+    this.#cancelTick = this.waiting > 0 ? this.channel.timers.after(TICK_MS, () => this.#onTick()) : undefined;
   }
 
   #abort(job: Job, signal: AbortSignal): void {
     if (job.worker) job.worker.abort(job);
-    else this.queue.remove(job);
+    else this.#queueOf(job).remove(job);
     this.reject(job, this.#aborted(signal));
+    this.pool.planSearch();
   }
 
   /** Returns false when the job has settled before. */
   #settle(job: Job): boolean {
     if (job.isSettled) return false;
     job.isSettled = true;
-    this.#bytes -= job.bytes - ENTRY_BYTES + JOB_COST_BYTES;
+    this.#bytes -= job.cost;
     if (job.settings.signal) this.#signals.delete(job.settings.signal, job);
     return true;
   }
 
-  #textOf(value: unknown): string {
+  #valid(encode: () => string): string {
     try {
-      return toJson(value, 'job');
+      return encode();
     } catch (error) {
       throw this.channel.error('ERR_ARGUMENT_INVALID', errorMessage(error));
     }

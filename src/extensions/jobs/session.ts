@@ -1,31 +1,43 @@
-import { assert } from '../../core/util/assert.ts';
-import { Fifo } from '../../core/util/fifo.ts';
 import type { Channel } from './channel.ts';
+import { Outbox } from './outbox.ts';
 import type { Run } from './run.ts';
-import { BATCH_BYTES, BATCH_MAX, type Encoded, encodeLateReport, encodeReport, type Poll } from './wire.ts';
-
-/** An open poll gets no slots when its sender has not asked again for this many ticks. */
-const STALE_TICKS = 7;
+import {
+  BATCH_BYTES,
+  BATCH_MAX,
+  type Demand,
+  encodeLateReport,
+  encodeReport,
+  type Poll,
+  SOLO,
+  type Solo,
+} from './wire.ts';
 
 /** What a worker knows about one sender: its open poll, its running jobs and their results. */
 export class Session {
   readonly member: string;
   readonly boot: string;
   readonly id: number;
+  /** True when the sender is this member. */
+  readonly isOwn: boolean;
   readonly runs = new Map<number, Run>();
+  readonly outbox = new Outbox();
   turn = 0;
   want = 0;
+  solo: Solo = SOLO.no;
   /** How many jobs of this turn have started. */
   taken = 0;
-  /** The slots that are reserved for this sender. */
+  /** The slots that are reserved for this sender, and whether they stand for the whole worker. */
   offer = 0;
+  isSolo = false;
+  /** True once the shutdown of this member has begun. */
+  isEnding = false;
   /** Whether the poll gets its report even without a result or an offer. */
   isDue = false;
+  /** When the sender's member was declared dead or has left; undefined while it lives. */
+  awayMs: number | undefined;
   /** The worker's ticks since the last poll or report. */
   ticks = 0;
   readonly #channel: Channel;
-  readonly #results = new Fifo<Encoded>();
-  #resultBytes = 0;
   /** The report of this turn, for a sender that asks again. It is undefined while the poll is open. */
   #report: string | undefined = '';
   #reportedResults = 0;
@@ -35,16 +47,17 @@ export class Session {
     this.member = member;
     this.boot = boot;
     this.id = session;
+    this.isOwn = member === channel.cluster.name;
   }
 
-  /** True while the poll is open, and its sender still asks for the report. */
+  /** True while the poll is open, and its sender lives. */
   get isPolling(): boolean {
-    return this.#report === undefined && this.ticks < STALE_TICKS;
+    return this.#report === undefined && this.awayMs === undefined;
   }
 
   /** True until the sender has acknowledged all results. */
   get hasResults(): boolean {
-    return this.#results.size + this.#reportedResults > 0;
+    return this.outbox.results + this.#reportedResults > 0;
   }
 
   /**
@@ -52,63 +65,61 @@ export class Session {
    * job. Results that need several reports get none, which bounds them.
    */
   get demand(): number {
-    if (!this.isPolling || this.#resultBytes > BATCH_BYTES) return 0;
-    return Math.min(BATCH_MAX, this.want + this.#results.size);
+    if (!this.isPolling || this.outbox.resultBytes > BATCH_BYTES) return 0;
+    return Math.min(BATCH_MAX, this.want + this.outbox.results);
   }
 
   /** Begins the next turn, and resolves with its report or with LATER. */
-  begin({ turn, want }: Poll): Promise<string> {
-    this.release();
-    this.turn = turn;
-    this.want = want;
+  begin(poll: Poll): Promise<string> {
+    if (this.#report === undefined) this.release();
+    this.turn = poll.turn;
     this.ticks = 0;
     this.#report = undefined;
     this.#reportedResults = 0;
+    this.setDemand(poll);
     return this.#channel.held.hold(this);
   }
 
-  /** Answers a poll that the sender has asked again. That ends it, so the next turn makes up for a lost nudge. */
+  setDemand({ want, solo = SOLO.no, isUrgent }: Demand): void {
+    this.want = want;
+    this.solo = solo;
+    if (isUrgent) this.isDue = true;
+  }
+
+  /** Answers a poll that the sender has asked again. That ends it, so the next turn brings both sides up to date. */
   repeat(): string {
     const report = this.#report ?? this.#endPoll();
     this.#channel.held.answer(this, report);
     return report;
   }
 
-  addResult(serial: number, result: Encoded): void {
-    this.runs.delete(serial);
-    this.#results.push(result);
-    this.#resultBytes += result.bytes;
-  }
-
   /** Ends the open poll if there is news, or nothing to wait for. */
   reportIfDue(): void {
     if (this.#report !== undefined) return;
-    if (!this.isDue && this.offer + this.#results.size === 0 && this.want + this.runs.size > 0) return;
-    const report = this.#endPoll();
-    if (!this.#channel.held.answer(this, report))
-      void this.#channel.ask([this.member], encodeLateReport(this.boot, this.id, this.turn, report));
+    if (!this.isDue && this.offer === 0 && this.outbox.isEmpty && this.want + this.solo + this.runs.size > 0) return;
+    if (!this.#channel.held.answer(this, this.#endPoll())) this.sendReport();
   }
 
-  /** Ends the open poll now, if there is one. */
+  /** Ends the open poll now, or else the next one at once. */
   release(): void {
     this.isDue = true;
     this.reportIfDue();
   }
 
+  /** Sends the report of this turn, if it has one, in a request of its own. */
+  sendReport(): void {
+    const { member, boot, id, turn } = this;
+    const request = this.#report && encodeLateReport(boot, id, turn, this.#report);
+    if (request) void this.#channel.deliver([member], () => (this.turn === turn ? request : undefined));
+  }
+
   /** Returns the report. */
   #endPoll(): string {
-    const texts: string[] = [];
-    let bytes = 0;
-    for (let next = this.#results.first; next && bytes + next.bytes <= BATCH_BYTES; next = this.#results.first) {
-      this.#results.shift();
-      bytes += next.bytes;
-      texts.push(next.text);
-    }
-    assert(texts.length > 0 || this.#results.size === 0, 'each result fits into a report');
-    this.#resultBytes -= bytes;
-    this.#reportedResults = texts.length;
-    this.#report = encodeReport(this.taken, this.offer, texts);
+    const { results } = this.outbox;
+    this.#report = encodeReport(this, this.outbox.take());
+    this.#reportedResults = results - this.outbox.results;
     this.ticks = 0;
+    this.isDue = false;
     return this.#report;
   }
 }

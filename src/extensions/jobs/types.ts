@@ -18,12 +18,25 @@ export type JobHandler<Job, Result> = (job: Job, context: JobContext) => Result 
 
 /** What a handler knows about its job. */
 export interface JobContext {
-  /** Identifies the call of submit(). It is the same in each attempt. */
+  /** The option `id` of submit(), or else a text that identifies that call. It is the same in each attempt. */
   readonly id: string;
   /** Counts from 1. Above 1, the job may have run before, and may still run on a worker that is cut off. */
   readonly attempt: number;
-  /** Aborts when the caller's `signal` does. */
+  /**
+   * Aborts when the result of this attempt is no longer wanted: the caller has aborted, the sender has given this worker
+   * up, or this member ends. Its `reason` says which.
+   */
   readonly signal: AbortSignal;
+  /** Sends a JSON value to the caller's `onProgress`. It never throws. In a flood, a later value replaces an earlier one. */
+  readonly progress: (value: unknown) => void;
+}
+
+/** An attempt that has started. */
+export interface JobStart {
+  /** The name of the worker's member. */
+  readonly member: string;
+  /** Counts from 1. */
+  readonly attempt: number;
 }
 
 /** Options of work(). */
@@ -34,10 +47,20 @@ export interface WorkOptions {
 
 /** Options of submit(). */
 export interface SubmitOptions {
-  /** How often the job may start. It starts again only when its worker has died or cannot be reached. Default 3. */
+  /**
+   * How often the job may start. It starts again only when it has lost its worker. An attempt that a shutdown ends does
+   * not count, but with 1 the job never starts twice. Default 3.
+   */
   readonly attempts?: number | undefined;
   /** Removes the job if it waits, and aborts the handler's `signal` if it runs. The call rejects with ERR_ABORTED. */
   readonly signal?: AbortSignal | undefined;
+  /** The handler's `id`: your own key for idempotence, of up to 255 bytes. Two calls with the same `id` both run. */
+  readonly id?: string | undefined;
+  /** Called when an attempt has started. */
+  readonly onStart?: ((start: JobStart) => unknown) | undefined;
+  /** Called with the values that the handler passes to progress(), in their order, and never after the result. */
+  // biome-ignore lint/suspicious/noExplicitAny: the caller declares the type of the value
+  readonly onProgress?: ((value: any) => unknown) | undefined;
 }
 
 /** A worker. A shutdown and leave() close it themselves. */

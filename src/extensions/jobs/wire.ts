@@ -2,23 +2,49 @@
 import { Buffer } from 'node:buffer';
 import { textOf } from '../../core/util/bytes.ts';
 import { isIntegerWithin } from '../../core/util/numbers.ts';
-import type { Member } from '../../index.ts';
+import { areHeaders } from '../../features/shards/messages.ts';
+import type { CallHeaders, Member } from '../../index.ts';
 
 /** The largest job or result as JSON, bytes. The rest of the 64 KiB of ask() is for the topic and the other fields. */
 export const JOB_BYTES_MAX = 63 * 1024;
 /** The most that a job, a result or an abort adds to a message beside its JSON value, bytes. */
 export const ENTRY_BYTES = 40;
+/** The room that even the largest job leaves for its JobExtras, bytes. */
+export const EXTRAS_BYTES = 300;
 /** The room for the entries of one message, bytes. */
 export const BATCH_BYTES = JOB_BYTES_MAX + ENTRY_BYTES;
 /** The most slots that one poll asks for or is offered, and the most jobs that it aborts. */
 export const BATCH_MAX = 1024;
 
-/** How a job has ended: with a result, with the handler's error, or with a result that cannot be sent. */
-export const ENDING = { returned: 0, threw: 1, unsendable: 2 } as const;
-export type Ending = (typeof ENDING)[keyof typeof ENDING];
+/** What a report says about a job: its result, the handler's error, a result that cannot be sent, or its progress. */
+export const NEWS = { returned: 0, threw: 1, unsendable: 2, progress: 3 } as const;
+export type News = (typeof NEWS)[keyof typeof NEWS];
+
+/** Whether a sender wants the whole worker for a last attempt: not, if it is idle, or as soon as its jobs have ended. */
+export const SOLO = { no: 0, ifIdle: 1, drain: 2 } as const;
+export type Solo = (typeof SOLO)[keyof typeof SOLO];
+
+/** What a sender could use at a worker. */
+export interface Demand {
+  /** The number of further slots that the sender could fill. */
+  readonly want: number;
+  /** Absent from a sender of 0.8.0. */
+  readonly solo?: Solo | undefined;
+  /** True when the sender wants its report at once. */
+  readonly isUrgent?: boolean | undefined;
+}
+
+/** What only some jobs carry. */
+export interface JobExtras {
+  readonly id?: string | undefined;
+  readonly hasProgress?: boolean | undefined;
+  readonly headers?: CallHeaders | undefined;
+}
+
+export type JobEntry = readonly [serial: number, attempt: number, job: unknown, extras?: JobExtras];
 
 /** A sender asks for slots and results. It has at most one poll open at each worker. */
-export interface Poll {
+export interface Poll extends Demand {
   readonly type: 'poll';
   /** Identifies the sender's process. */
   readonly boot: string;
@@ -26,21 +52,19 @@ export interface Poll {
   readonly session: number;
   /** Counts from 1 in a session, and acknowledges the previous report. A poll without a report is asked again. */
   readonly turn: number;
-  /** The number of further slots that the sender could fill. */
-  readonly want: number;
   readonly aborts: readonly number[];
   /** The jobs for the slots that the previous report has offered. */
-  readonly jobs: readonly (readonly [serial: number, attempt: number, job: unknown])[];
+  readonly jobs: readonly JobEntry[];
+  /** True when its one job has to run alone. */
+  readonly isSolo?: boolean | undefined;
 }
 
-/** Changes the open poll: it now wants these slots, or with `isUrgent` its report at once. It may get lost. */
-export interface Nudge {
+/** Changes the demand of the open poll. */
+export interface Nudge extends Demand {
   readonly type: 'nudge';
-  readonly want: number;
-  readonly isUrgent: boolean;
 }
 
-/** A sender looks for workers with `seek`, and a worker makes itself known with `here`. */
+/** With members of 0.8.0, a sender looks for workers with `seek`, and a worker makes itself known with `here`. */
 export type Greeting = 'seek' | 'here';
 
 export type Request = Poll | Nudge | LateReport | { readonly type: Greeting };
@@ -51,13 +75,17 @@ export interface Report {
   readonly taken: number;
   /** The number of slots that are reserved for the next poll. */
   readonly offer: number;
-  readonly results: readonly (readonly [serial: number, ending: Ending, value?: unknown])[];
+  readonly results: readonly (readonly [serial: number, news: News, value?: unknown])[];
+  /** True when the offer is the whole worker. */
+  readonly isSolo?: boolean;
+  /** True when the shutdown of the worker's member has begun. */
+  readonly isEnding?: boolean;
 }
 
 /** The answer to a poll that has no news yet. The poll stays open, and its report comes as a LateReport. */
 export const LATER = '"later"';
 
-/** A worker's request with the report of an open poll. It may get lost. */
+/** A worker's request with the report of an open poll. */
 export interface LateReport extends Pick<Poll, 'boot' | 'session' | 'turn'> {
   readonly type: 'report';
   readonly report: Report;
@@ -78,24 +106,42 @@ export function bootOf({ startedAt = 0 }: Member): string {
 }
 
 export function encodePoll(
-  { boot, session, turn, want, aborts }: Omit<Poll, 'type' | 'jobs'>,
+  { boot, session, turn, want, solo, isUrgent, isSolo, aborts }: Omit<Poll, 'type' | 'jobs'>,
   jobs: readonly { readonly serial: number; readonly attempt: number; readonly text: string }[],
 ): string {
   const entries = jobs.map(({ serial, attempt, text }) => `[${serial},${attempt},${text}]`);
-  const head = `"type":"poll","boot":"${boot}","session":${session},"turn":${turn},"want":${want}`;
-  return `{${head},"aborts":[${aborts}],"jobs":[${entries}]}`;
+  const head = `"type":"poll","boot":"${boot}","session":${session},"turn":${turn},"want":${want},"solo":${solo}`;
+  return `{${head}${flag('isUrgent', isUrgent)}${flag('isSolo', isSolo)},"aborts":[${aborts}],"jobs":[${entries}]}`;
+}
+
+/**
+ * Appends the extras to the JSON of a job. Headers that do not fit are left out, so that an interceptor does not lower
+ * the limit for jobs.
+ */
+export function withExtras(job: string, extras: JobExtras): string {
+  const { headers } = extras;
+  if (headers && !areHeaders(headers)) throw new TypeError('headers: expected an object of strings');
+  const text = [job, JSON.stringify(extras)].join();
+  const fits = !headers || Buffer.byteLength(text) <= JOB_BYTES_MAX + EXTRAS_BYTES;
+  return fits ? text : withExtras(job, { ...extras, headers: undefined });
 }
 
 /** `value` is JSON, or undefined for a handler that has returned nothing. Throws when it is too large. */
-export function encodeResult(serial: number, ending: Ending, value: string | undefined): Encoded {
-  if (value === undefined) return { text: `[${serial},${ending}]`, bytes: ENTRY_BYTES };
+export function encodeNews(serial: number, news: News, value: string | undefined): Encoded {
+  if (value === undefined) return { text: `[${serial},${news}]`, bytes: ENTRY_BYTES };
   const bytes = Buffer.byteLength(value);
-  if (bytes > JOB_BYTES_MAX) throw new RangeError(`result: expected at most ${JOB_BYTES_MAX} bytes, got ${bytes}`);
-  return { text: `[${serial},${ending},${value}]`, bytes: bytes + ENTRY_BYTES };
+  if (bytes <= JOB_BYTES_MAX) return { text: `[${serial},${news},${value}]`, bytes: bytes + ENTRY_BYTES };
+  const what = news === NEWS.progress ? 'value' : 'result';
+  throw new RangeError(`${what}: expected at most ${JOB_BYTES_MAX} bytes, got ${bytes}`);
 }
 
-export function encodeReport(taken: number, offer: number, results: readonly string[]): string {
-  return `{"taken":${taken},"offer":${offer},"results":[${results}]}`;
+export function encodeReport({ taken, offer, isSolo, isEnding }: Omit<Report, 'results'>, results: string[]): string {
+  const flags = flag('isSolo', isSolo) + flag('isEnding', isEnding);
+  return `{"taken":${taken},"offer":${offer}${flags},"results":[${results}]}`;
+}
+
+function flag(name: string, isSet: boolean | undefined): string {
+  return isSet ? `,"${name}":true` : '';
 }
 
 export function encodeLateReport(boot: string, session: number, turn: number, report: string): string {
@@ -106,20 +152,20 @@ export function encodeLateReport(boot: string, session: number, turn: number, re
 export function parseRequest(data: Uint8Array): Request | undefined {
   const request = jsonOf(data) as Request | null | undefined;
   if (request?.type === 'seek' || request?.type === 'here') return request;
-  if (request?.type === 'nudge') return isIntegerWithin(request.want, 0, BATCH_MAX) ? request : undefined;
+  if (request?.type === 'nudge') return isDemand(request) ? request : undefined;
   if (request?.type === 'report') return isReport(request.report) ? request : undefined;
   if (request?.type !== 'poll') return undefined;
-  const { boot, session, turn, want, aborts, jobs } = request;
+  const { boot, session, turn, aborts, jobs } = request;
   const isValid =
     typeof boot === 'string' &&
     boot.length <= 16 &&
     isSerial(session) &&
     isSerial(turn) &&
-    isIntegerWithin(want, 0, BATCH_MAX) &&
+    isDemand(request) &&
     Array.isArray(aborts) &&
     aborts.every(isSerial) &&
     Array.isArray(jobs) &&
-    jobs.every((job) => Array.isArray(job) && job.length >= 3 && isSerial(job[0]) && isSerial(job[1]));
+    jobs.every(isJobEntry);
   return isValid ? request : undefined;
 }
 
@@ -129,13 +175,24 @@ export function parseReport(data: Uint8Array): Report | 'gone' | 'later' | undef
   return report === 'gone' || report === 'later' || isReport(report) ? report : undefined;
 }
 
+function isDemand({ want, solo = SOLO.no }: Demand): boolean {
+  return isIntegerWithin(want, 0, BATCH_MAX) && isIntegerWithin(solo, SOLO.no, SOLO.drain);
+}
+
+function isJobEntry(entry: unknown): boolean {
+  if (!Array.isArray(entry) || entry.length < 3 || !isSerial(entry[0]) || !isSerial(entry[1])) return false;
+  if (entry.length === 3) return true;
+  const { id = '', headers = {} } = Object(entry[3]) as JobExtras;
+  return typeof id === 'string' && areHeaders(headers);
+}
+
 function isReport(value: unknown): value is Report {
   const { taken, offer, results } = Object(value) as Report;
   return (
     isIntegerWithin(taken, 0, BATCH_MAX) &&
     isIntegerWithin(offer, 0, BATCH_MAX) &&
     Array.isArray(results) &&
-    results.every((one) => Array.isArray(one) && isSerial(one[0]) && isIntegerWithin(one[1], 0, ENDING.unsendable))
+    results.every((one) => Array.isArray(one) && isSerial(one[0]) && isIntegerWithin(one[1], 0, NEWS.progress))
   );
 }
 

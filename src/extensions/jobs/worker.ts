@@ -1,38 +1,47 @@
-import { assert } from '../../core/util/assert.ts';
+import { toJson } from '../../core/util/json-text.ts';
+import { textOfThrown } from '../../features/shards/remote-error.ts';
 import { batched } from './batched.ts';
 import type { Channel } from './channel.ts';
 import { outcomeOf, Run } from './run.ts';
 import { Session } from './session.ts';
-import { TICK_MS } from './sleeper.ts';
+import { Slots } from './slots.ts';
+import { TICK_MS } from './timers.ts';
 import type { JobHandler } from './types.ts';
-import { BATCH_MAX, bootOf, GONE, LATER, type Nudge, type Poll } from './wire.ts';
+import { bootOf, encodeNews, GONE, type JobEntry, LATER, NEWS, type Nudge, type Poll, SOLO } from './wire.ts';
 
 /** Slots stay reserved for this many ticks, so that a blocked sender cannot keep them from the others. */
 const OFFER_TICKS = 2;
 /** close() waits this many ticks for a living sender that does not fetch its results. */
 const FETCH_TICKS = 120;
+/** A sender that has only fallen silent may return for its results for at least this long, ms. */
+const AWAY_MS = 3_600_000;
+
+const ignore = (): void => undefined;
 
 /** Runs the jobs of one name at this member, and offers its free slots to the senders in turn. */
 export class Worker {
-  hasEnded = false;
+  readonly slots: Slots;
   readonly #channel: Channel;
   readonly #handler: JobHandler<unknown, unknown>;
-  readonly #concurrency: number;
+  readonly #onEnded: () => void;
   /** By member. The one whose turn it is comes first. */
   readonly #sessions = new Map<string, Session>();
+  /** The dropped sessions whose jobs still run. */
+  readonly #orphans = new Set<Session>();
   readonly #planReports = batched(() => this.#report());
-  #running = 0;
-  #offered = 0;
   #isTicking = false;
+  #isAborted = false;
   /** Set by retire(), with the number of the jobs that ran then and have not finished. */
   #retired: { readonly finished: Promise<void>; readonly resolve: () => void; running: number } | undefined;
   #closed: Promise<void> | undefined;
+  /** Set from close() until the worker has ended. */
   #onClosed: (() => void) | undefined;
 
-  constructor(channel: Channel, handler: JobHandler<unknown, unknown>, concurrency: number) {
+  constructor(channel: Channel, handler: JobHandler<unknown, unknown>, concurrency: number, onEnded: () => void) {
     this.#channel = channel;
     this.#handler = handler;
-    this.#concurrency = concurrency;
+    this.slots = new Slots(concurrency);
+    this.#onEnded = onEnded;
   }
 
   /**
@@ -43,52 +52,63 @@ export class Worker {
     if (!this.#retired) {
       let resolve!: () => void;
       const finished = new Promise<void>((done) => (resolve = done));
-      this.#retired = { finished, resolve, running: this.#running };
-      if (this.#running === 0) resolve();
+      const { running } = this.slots;
+      this.#retired = { finished, resolve, running };
+      if (running === 0) resolve();
+      if (!this.#closed) this.slots.openTo = 'own';
+      // The senders learn of the shutdown now, because SIGKILL may end it.
+      for (const session of this.#sessions.values()) {
+        session.isEnding = true;
+        if (session.runs.size > 0) session.release();
+      }
     }
     return this.#retired.finished;
   }
 
   close(): Promise<void> {
-    this.#closed ??= new Promise((resolve) => {
-      this.#onClosed = resolve;
-    });
+    this.#closed ??= this.#channel.timers.clock.during(new Promise<void>((resolve) => (this.#onClosed = resolve)));
+    this.slots.openTo = 'none';
     this.#planReports();
     return this.#closed;
+  }
+
+  /** The outcomes of these jobs are discarded, because a handler may return early when its signal aborts. */
+  abort(why: string): void {
+    this.#isAborted = true;
+    this.slots.openTo = 'none';
+    for (const session of [...this.#sessions.values(), ...this.#orphans]) Run.abort(session.runs.values(), why);
   }
 
   onPoll(from: string, poll: Poll): string | Promise<string> {
     const session = this.#sessionOf(from, poll);
     if (!session || poll.turn < session.turn) return GONE;
+    session.awayMs = undefined;
+    this.#planReports();
     if (poll.turn === session.turn) return session.repeat();
     const report = session.begin(poll);
-    this.#withdrawOffer(session);
-    for (const serial of poll.aborts) {
-      const run = session.runs.get(serial);
-      if (run) Run.abort(run);
-    }
+    this.slots.withdrawOffer(session);
+    const aborted = poll.aborts.map((serial) => session.runs.get(serial));
+    Run.abort(aborted, 'its caller has aborted it');
     // Jobs that come after their offer has expired may still find free slots. A handler may call close().
     session.taken = 0;
-    for (const job of poll.jobs) if (this.#freeSlots > 0 && this.#serves(session)) this.#start(session, job);
-    session.isDue = session.taken < poll.jobs.length || poll.aborts.length > 0;
-    this.#planReports();
+    for (const job of poll.jobs) if (!this.#start(session, poll, job)) break;
+    if (session.taken < poll.jobs.length || poll.aborts.length > 0) session.isDue = true;
     return report;
   }
 
-  onNudge(from: string, { want, isUrgent }: Nudge): void {
-    const session = this.#sessions.get(from);
-    if (!session) return;
-    session.want = want;
-    if (isUrgent) session.isDue = true;
+  onNudge(from: string, nudge: Nudge): void {
+    this.#sessions.get(from)?.setDemand(nudge);
     this.#planReports();
   }
 
-  get #freeSlots(): number {
-    return this.#closed ? 0 : this.#concurrency - this.#running - this.#offered;
-  }
-
-  #serves({ member }: Session): boolean {
-    return !this.#retired || member === this.#channel.cluster.name;
+  /** A member has died or left, or has joined. */
+  onMemberChange(member: string): void {
+    const session = this.#sessions.get(member);
+    if (!session) return;
+    const wasAway = session.awayMs !== undefined;
+    session.awayMs = this.#isLiving(session) ? undefined : (session.awayMs ?? this.#channel.timers.clock.now());
+    if (wasAway && session.awayMs === undefined) session.sendReport();
+    this.#planReports();
   }
 
   /** Only a first poll opens a session. A later one belongs to a worker that this member had before. */
@@ -96,103 +116,110 @@ export class Worker {
     const known = this.#sessions.get(from);
     if (known?.id === poll.session && known.boot === poll.boot) return known;
     if (poll.turn > 1 || (known?.boot === poll.boot && known.id > poll.session)) return undefined;
+    if (known?.boot === poll.boot) Run.abort(known.runs.values(), 'its sender has given this worker up');
     for (const session of this.#sessions.values()) if (session === known || this.#isOver(session)) this.#drop(session);
     const session = new Session(this.#channel, from, poll);
+    session.isEnding = this.#retired !== undefined;
     this.#sessions.set(from, session);
     return session;
   }
 
-  /** A sender that has only fallen silent may return for its results, as long as this member remembers it. */
-  #isOver({ member: name, boot, isPolling, offer, runs }: Session): boolean {
-    const member = this.#channel.cluster.member(name);
-    if (!member) return !isPolling && offer + runs.size === 0;
-    return bootOf(member) === boot && (member.status === 'left' || member.failure === 'crashed');
+  /** True when the session's sender will not return for it. */
+  #isOver({ member: name, boot, awayMs, runs, hasResults }: Session): boolean {
+    if (awayMs === undefined) return false;
+    const { cluster, timers } = this.#channel;
+    const member = cluster.member(name);
+    if (member) return bootOf(member) === boot && (member.status === 'left' || member.failure === 'crashed');
+    return runs.size === 0 && (!hasResults || timers.clock.now() - awayMs > AWAY_MS);
+  }
+
+  #isLiving({ member, boot }: Session): boolean {
+    const sender = this.#channel.living(member);
+    return sender !== undefined && bootOf(sender) === boot;
   }
 
   #drop(session: Session): void {
-    this.#withdrawOffer(session);
+    this.slots.withdrawOffer(session);
     session.release();
     this.#sessions.delete(session.member);
+    if (session.runs.size > 0) this.#orphans.add(session);
   }
 
-  #withdrawOffer(session: Session): void {
-    this.#offered -= session.offer;
-    session.offer = 0;
-  }
-
-  #start(session: Session, [serial, attempt, job]: Poll['jobs'][number]): void {
-    const run = new Run(`${this.#channel.name}/${session.member}/${session.boot}/${serial}`, attempt);
+  /** Returns false when the job finds no slot. */
+  #start(session: Session, { isSolo = false, solo }: Poll, [serial, attempt, job, extras]: JobEntry): boolean {
+    if (!this.slots.take(session, isSolo)) return false;
+    const { cluster, name } = this.#channel;
+    const { interceptors } = cluster.jobWorkers;
+    const progress = extras?.hasProgress ? (value: unknown) => this.#onProgress(session, serial, value) : ignore;
+    const run = new Run(extras?.id ?? `${name}/${session.member}/${session.boot}/${serial}`, attempt, progress);
     session.runs.set(serial, run);
     session.taken++;
-    this.#running++;
-    assert(this.#running + this.#offered <= this.#concurrency, 'a job runs in a free slot');
+    let handler = this.#handler;
+    // A sender of 0.8.0 runs no interceptors for jobs, so it could not add the headers that those here may require.
+    if (!interceptors.isEmpty && solo !== undefined) {
+      const headers = { method: 'submit', ...extras?.headers };
+      const call = { side: 'owner', name, key: extras?.id ?? '', from: session.member, headers } as const;
+      handler = () => interceptors.around(call, () => this.#handler.call(undefined, job, run));
+    }
     const isEarly = !this.#retired;
-    void outcomeOf(this.#handler, serial, job, run).then((result) => {
-      this.#running--;
+    void outcomeOf(handler, serial, job, run).then((result) => {
+      this.slots.free(session, isSolo);
       if (isEarly && this.#retired && --this.#retired.running === 0) this.#retired.resolve();
-      session.addResult(serial, result);
       this.#planReports();
+      if (this.#isAborted) return;
+      session.runs.delete(serial);
+      session.outbox.addResult(serial, result);
+      if (session.runs.size === 0) this.#orphans.delete(session);
     });
+    return true;
   }
 
-  #report(): void {
-    this.#offerSlots();
-    for (const session of this.#sessions.values()) session.reportIfDue();
-    if (this.#closed && this.#running === 0 && !this.#isAwaitingSenders) {
-      this.#end();
-      this.#onClosed?.();
-    } else if (!this.#isTicking && this.#needsTicks) void this.#tick();
-  }
-
-  /** Deals the free slots out one at a time. Senders with waiting jobs come before those that may submit another. */
-  #offerSlots(): void {
-    for (const isWaiting of [true, false]) {
-      let takers = [...this.#sessions.values()].filter((one) => this.#serves(one));
-      while (takers.length > 0 && this.#freeSlots > 0) {
-        takers = takers.filter((one) => one.offer < Math.min(one.demand, isWaiting ? one.want : BATCH_MAX));
-        for (const session of takers) if (this.#freeSlots > 0) this.#offerSlot(session);
-      }
+  #onProgress(session: Session, serial: number, value: unknown): void {
+    if (!session.runs.has(serial) || this.#isAborted) return;
+    try {
+      session.outbox.addProgress(serial, encodeNews(serial, NEWS.progress, toJson(value, 'value')));
+      this.#planReports();
+    } catch (error) {
+      this.#channel.warn('progress()', `has dropped its ${textOfThrown(error)}`);
     }
   }
 
-  #offerSlot(session: Session): void {
-    session.offer++;
-    this.#offered++;
-    if (this.#sessions.size === 1) return;
-    this.#sessions.delete(session.member);
-    this.#sessions.set(session.member, session);
+  #report(): void {
+    this.slots.deal(this.#sessions);
+    let needsTicks = false;
+    let isAwaitingSenders = false;
+    for (const session of this.#sessions.values()) {
+      session.reportIfDue();
+      const { offer, solo, isPolling, ticks } = session;
+      needsTicks ||= offer > 0 || (solo !== SOLO.no && !isPolling) || this.#channel.held.has(session);
+      // An open offer counts, because its jobs may be on their way. Their sender must learn that they have not started.
+      if (this.#onClosed && (offer > 0 || session.hasResults))
+        isAwaitingSenders ||= ticks < FETCH_TICKS && this.#isLiving(session);
+    }
+    if (this.#onClosed && this.slots.running === 0 && !isAwaitingSenders) this.#end(this.#onClosed);
+    else if (!this.#isTicking && (needsTicks || isAwaitingSenders)) {
+      this.#isTicking = true;
+      this.#channel.timers.after(TICK_MS, () => this.#onTick());
+    }
   }
 
-  /** An open offer counts, because its jobs may be on their way. Their sender must learn that they have not started. */
-  get #isAwaitingSenders(): boolean {
-    return [...this.#sessions.values()].some(({ member, boot, offer, hasResults, ticks }) => {
-      const sender = (offer > 0 || hasResults) && ticks < FETCH_TICKS && this.#channel.living(member);
-      return sender && bootOf(sender) === boot;
-    });
-  }
-
-  get #needsTicks(): boolean {
-    if (this.hasEnded) return false;
-    if (this.#closed && this.#isAwaitingSenders) return true;
-    return this.#offered > 0 || [...this.#sessions.values()].some(({ isPolling }) => isPolling);
-  }
-
-  /** Time is counted in ticks, so that a handler that blocks this thread lets no sender seem late. */
-  async #tick(): Promise<void> {
-    this.#isTicking = true;
-    if (!(await this.#channel.sleeper.sleep(TICK_MS))) this.#end();
+  #onTick(): void {
     this.#isTicking = false;
     for (const session of this.#sessions.values()) {
-      session.ticks++;
-      if (session.ticks > OFFER_TICKS) this.#withdrawOffer(session);
+      if (++session.ticks > OFFER_TICKS && !session.isPolling) {
+        this.slots.withdrawOffer(session);
+        session.solo = SOLO.no;
+      }
       // A shutdown waits for a held request, as for any other call of an answer() handler.
       this.#channel.held.answer(session, LATER);
     }
     this.#report();
   }
 
-  #end(): void {
-    this.hasEnded = true;
+  #end(resolve: () => void): void {
+    this.#onClosed = undefined;
     for (const session of this.#sessions.values()) this.#drop(session);
+    this.#onEnded();
+    resolve();
   }
 }

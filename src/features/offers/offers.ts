@@ -58,6 +58,18 @@ export class Offers<M extends OfferMap = OfferMap> {
     this.#report(this.#port.node, key, undefined);
   }
 
+  /** True for a living member that drops offers from rows, as memberlist and 0.8.0 do. */
+  dropsOffers(name: string): boolean {
+    return this.#droppers.has(name);
+  }
+
+  /** The members whose offers would be in the map, which has no record of them so far. */
+  unread(): string[] {
+    const owners = new Set(this.map?.owners());
+    const members = this.#port.members().filter(({ offers }) => offers === IN_MAP || this.#droppers.size > 0);
+    return members.map(({ name }) => name).filter((name) => !owners.has(name));
+  }
+
   /** Reads all rows, without waiting for the events about them. */
   readMembers(): void {
     for (const member of this.#port.members()) this.onMemberChange(member);

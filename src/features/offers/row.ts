@@ -10,6 +10,11 @@ export const IN_MAP = '>';
  */
 export const HANDOVER_KEY = '.';
 
+/** Begins the key of a worker of jobs, whose value begins with the start of its process. No service has such a name. */
+export const WORKER_PREFIX = '\t';
+/** The most workers of jobs at one member. */
+export const WORKERS_MAX = 10_000;
+
 export function encodeRow(offers: Iterable<readonly [key: string, value: string]>): string {
   let row = COMPLETE;
   for (const [key, value] of offers) row += `\n${key}\n${value}`;

@@ -45,19 +45,19 @@ export interface ShardCall {
 /** Metadata of a call, such as a trace context: at most 8 KiB as JSON. */
 export type CallHeaders = Readonly<Record<string, string>>;
 
-/** A call of a shard, a singleton or an actor, as an interceptor sees it. */
+/** A job, or a call of a shard, a singleton or an actor, as an interceptor sees it. */
 export interface InterceptedCall {
-  /** 'caller': around ask(). 'owner': around `answer`. */
+  /** 'caller': around ask() or submit(). 'owner': around `answer`, or the handler of a job. */
   readonly side: 'caller' | 'owner';
-  /** Name of the shards, the singleton or the actors. */
+  /** Name of the shards, the singleton, the actors or the jobs. */
   readonly name: string;
-  /** '' for a singleton. */
+  /** '' for a singleton. For a job, the option `id` of submit(), or ''. */
   readonly key: string;
   /** Name of the calling member. */
   readonly from: string;
   /**
    * The call's headers. An interceptor on the caller's side may add headers before it calls next(), and they are sent
-   * to the shard's owner. In a call to an actor, the header `method` holds the method's name.
+   * to the owner. The header `method` holds the name of an actor's method, and 'submit' for a job.
    */
   readonly headers: Record<string, string>;
 }

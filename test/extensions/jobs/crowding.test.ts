@@ -5,6 +5,8 @@ import { jobs } from '../../../src/extensions/jobs/index.ts';
 import { LONG } from '../../helpers/long.ts';
 import { startWorld, upTo } from './world.ts';
 
+const silence = (silent) => ({ answers: new Map(), errors: new Map(), silent, unable: [] });
+
 /** Returns the calls of a member's answer() handlers that have yet to finish. */
 function watchRequests(cluster): Set<unknown> {
   const open = new Set();
@@ -22,7 +24,7 @@ function watchRequests(cluster): Set<unknown> {
   return open;
 }
 
-test('running and waiting jobs of many names hold few requests, and one timer at each member', LONG, async () => {
+test('running and waiting jobs of many names hold few requests', LONG, async () => {
   const { sim, delay, outcomes } = startWorld(['s', 't', 'a']);
   const open = ['s', 'a'].map((name) => watchRequests(sim.cluster(name)));
   const names = upTo(HELD_POLLS_MAX).map((i) => `name-${i}`);
@@ -30,8 +32,8 @@ test('running and waiting jobs of many names hold few requests, and one timer at
   const calls = ['s', 't'].flatMap((sender) => names.map((name) => jobs(sim.cluster(sender), name).submit(1)));
   for (const _ of upTo(25)) {
     await sim.runAsync(130);
-    expect(open[0].size).toBeLessThanOrEqual(1);
-    expect(open[1].size).toBeLessThanOrEqual(HELD_POLLS_MAX + 1);
+    expect(open[0].size).toBe(0);
+    expect(open[1].size).toBeLessThanOrEqual(HELD_POLLS_MAX);
   }
   expect(await outcomes(calls, 1000)).toEqual(calls.map(() => undefined));
 });
@@ -43,7 +45,6 @@ test.each([3000, 40_000])('a worker that refuses all requests keeps its job of %
   const call = submit('s', 'job', ms);
   await untilRuns(1);
   work('b');
-  // A timer of a member that is really full runs on real time, so only the requests of the sender are refused.
   const ask = sim.cluster('s').ask.bind(sim.cluster('s'));
   const refusal = { answers: new Map(), errors: new Map([['a', 'questions wait']]), silent: [], unable: [] };
   const refusing = vi
@@ -73,18 +74,39 @@ test('a sender that refuses all reports fetches them', async () => {
   expect(
     await outcomes(
       upTo(3).map((i) => submit('s', i, 300, { attempts: 1 })),
-      3500,
+      17_000,
     ),
   ).toEqual(upTo(3));
   expect(runs).toHaveLength(4);
+});
+
+test('a report that is lost is sent again', async () => {
+  const { sim, work, submit, outcomes } = startWorld(['s', 'a']);
+  work('a');
+  vi.spyOn(sim.cluster('a'), 'ask').mockImplementationOnce(async (members) => silence(members));
+  expect(await outcomes([submit('s', 'job', 1000)], 1300)).toEqual(['job']);
+});
+
+test('twenty senders and twenty busy workers need at most five requests for a job', LONG, async () => {
+  const [senders, workers] = ['s', 'w'].map((kind) => upTo(20).map((i) => kind + i));
+  const { sim, runs, work, submit } = startWorld([...senders, ...workers]);
+  for (const name of workers) work(name);
+  for (const name of senders) for (const i of upTo(100)) void submit(name, i, 900 + 2 * i).catch(() => undefined);
+  await sim.runAsync(3000);
+  const asks = [...senders, ...workers].map((name) => vi.spyOn(sim.cluster(name), 'ask'));
+  runs.length = 0;
+  await sim.runAsync(20_000);
+  expect(runs.length).toBeGreaterThan(400);
+  expect(asks.flatMap(({ mock }) => mock.calls).length / runs.length).toBeLessThanOrEqual(5);
 });
 
 test('an abort and a further job arrive although their nudges are lost', async () => {
   const { sim, runs, work, submit, outcomes, untilRuns } = startWorld(['s', 'a']);
   work('a', 2);
   const ask = sim.cluster('s').ask.bind(sim.cluster('s'));
-  vi.spyOn(sim.cluster('s'), 'ask').mockImplementation((members, data, options) =>
-    data.includes('"nudge"') ? new Promise(() => undefined) : ask(members, data, options),
+  let nudges = 0;
+  vi.spyOn(sim.cluster('s'), 'ask').mockImplementation(async (members, data, options) =>
+    data.includes('"nudge"') && ++nudges % 3 ? silence(members) : ask(members, data, options),
   );
   const controller = new AbortController();
   const call = submit('s', 'long', 60_000, { signal: controller.signal });

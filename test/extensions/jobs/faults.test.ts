@@ -115,7 +115,6 @@ test('a living worker that answers nothing is given up after 30 s, and used agai
   const call = submit('s', 'job', 2000);
   await untilRuns(1);
   const other = work('b');
-  const ping = vi.spyOn(sim.cluster('s'), 'ping').mockRejectedValue(new Error('no ack'));
   const cuts = Object.entries({ s: 'a', a: 's' }).map(([from, to]) => {
     const ask = sim.cluster(from).ask.bind(sim.cluster(from));
     return vi.spyOn(sim.cluster(from), 'ask').mockImplementation(async (members, data, options) => {
@@ -124,14 +123,25 @@ test('a living worker that answers nothing is given up after 30 s, and used agai
       return { answers: new Map(), errors: new Map(), silent: members, unable: [] };
     });
   });
-  expect(await outcomes([call], 40_000)).toEqual(['job']);
+  expect(await outcomes([call], 45_000)).toEqual(['job']);
   expect(runs[1]).toMatchObject({ worker: 'b', attempt: 2 });
   expect(runs[1].atMs - runs[0].atMs).toBeGreaterThan(30_000);
   await sim.runAsync(60_000);
   for (const cut of cuts) cut.mockRestore();
-  ping.mockRestore();
   await sim.untilAsync(other.close(), 100);
   expect(await outcomes([submit('s', 'later')])).toEqual(['later']);
+});
+
+test('the only worker counts as none while it answers nothing', LONG, async () => {
+  const { sim, delay, work, submit, outcomes } = startWorld(['s', 'a']);
+  work('a');
+  const cut = vi.spyOn(sim.cluster('s'), 'ask').mockImplementation(async (silent, _, { timeoutMs }) => {
+    await delay('s', timeoutMs);
+    return { answers: new Map(), errors: new Map(), silent, unable: [] };
+  });
+  expect(await outcomes([submit('s', 'early')], 46_000)).toMatchObject([{ code: 'ERR_NO_WORKER' }]);
+  cut.mockRestore();
+  expect(await outcomes([submit('s', 'late')], 6000)).toEqual(['late']);
 });
 
 test('a worker that begins during a partition is found after it', LONG, async () => {
@@ -146,14 +156,12 @@ test('a worker that begins during a partition is found after it', LONG, async ()
   expect(await outcomes([submit('s', 'job')], 1000)).toEqual(['job']);
 });
 
-test('a worker that is blocked at the first job of a sender is found afterwards', async () => {
+test('a worker that is blocked at the first job of a sender gets that job', async () => {
   const { sim, work, submit, outcomes } = startWorld(['s', 'a']);
   work('a');
   await sim.runAsync(100);
   sim.block('a', 20_000);
-  expect(await outcomes([submit('s', 'early')])).toMatchObject([{ code: 'ERR_NO_WORKER' }]);
-  await sim.runAsync(10_000);
-  expect(await outcomes([submit('s', 'late')], 1000)).toEqual(['late']);
+  expect(await outcomes([submit('s', 'early')], 21_000)).toEqual(['early']);
 });
 
 test.each([0, 1, 2, 3, 4, 5])('a worker is replaced %i ms into a burst, and no job notices', async (ms) => {
@@ -207,7 +215,7 @@ test('idle senders and workers send nothing and set no timer, also beside a node
   work('a');
   work('b');
   await outcomes(upTo(5).map((i) => submit('s', i, 50)));
-  await sim.runAsync(11_000);
+  await sim.runAsync(1000);
   const asks = ['s', 'a', 'b'].map((name) => vi.spyOn(sim.cluster(name), 'ask'));
   await sim.runAsync(10_000);
   expect(asks.flatMap(({ mock }) => mock.calls)).toEqual([]);

@@ -21,6 +21,9 @@ test('a wrong argument is named at the call', async () => {
   await expect(q.submit(1, { attempts: 0 })).rejects.toEqual(invalid('attempts'));
   await expect(q.submit(1, { signal: new AbortController() })).rejects.toEqual(invalid('signal'));
   await expect(q.submit(1, { timeoutMs: 5 })).rejects.toEqual(invalid('timeoutMs'));
+  for (const id of ['', 17, null, '€'.repeat(86)]) await expect(q.submit(1, { id })).rejects.toEqual(invalid('id'));
+  for (const field of ['onStart', 'onProgress'])
+    await expect(q.submit(1, { [field]: 'log' })).rejects.toEqual(invalid(field));
   q.work(handler, { concurrency: '4' });
   expect(() => q.work(handler)).toThrow(invalid('has a worker already'));
   expect(await q.submit(null)).toBe(1);
@@ -44,7 +47,8 @@ test('the largest jobs and results pass, also under the longest name, and one by
   const [q, remote] = ['s', 'a'].map((name) => jobs(sim.cluster(name), '€'.repeat(64)));
   const largest = 'é'.repeat(JOB_BYTES_MAX / 2 - 1);
   remote.work((job) => (job === 'small' ? largest : job), { concurrency: 8 });
-  const calls = upTo(12).map((i) => q.submit(i < 8 ? 'small' : largest));
+  const extras = { id: '€'.repeat(85), onProgress() {}, onStart() {} };
+  const calls = upTo(12).map((i) => q.submit(i < 8 ? 'small' : largest, i % 2 ? extras : {}));
   expect((await outcomes(calls)).filter((result) => result === largest)).toHaveLength(12);
   await expect(q.submit(`${largest}x`)).rejects.toMatchObject({ code: 'ERR_MESSAGE_TOO_LARGE' });
 });
@@ -91,7 +95,12 @@ test("a copy of a handler's context has its signal", async () => {
   });
   const call = queue('s').submit(1, { signal: controller.signal });
   await sim.untilAsync(() => copy !== undefined, 100);
-  expect(copy).toEqual({ id: expect.any(String), attempt: 1, signal: expect.any(AbortSignal) });
+  expect(copy).toEqual({
+    id: expect.any(String),
+    attempt: 1,
+    signal: expect.any(AbortSignal),
+    progress: expect.any(Function),
+  });
   controller.abort();
   await outcomes([call]);
   await sim.untilAsync(() => copy.signal.aborted, 20);
@@ -113,6 +122,7 @@ test('an invalid request is dropped whole and warned of', async () => {
   const warned = once(process, 'warning');
   const poll = { type: 'poll', boot: 'b', session: 1, turn: 1, want: 0, aborts: [], jobs: [[1, 1, { key: 'x' }]] };
   const changes = [{ jobs: [...poll.jobs, 7] }, { want: 1e9 }, { aborts: {} }, { turn: -1 }, { type: 'other' }];
+  changes.push({ solo: 3 }, { jobs: [[1, 1, 0, { id: 7 }]] }, { jobs: [[1, 1, 0, { headers: { a: 1 } }]] });
   changes.push({ type: 'report' }, { type: 'report', report: { taken: 0, offer: 0, results: [7] } });
   for (const text of ['{', 'null', ...changes.map((change) => JSON.stringify({ ...poll, ...change }))]) {
     const { errors } = await sim.cluster('s').ask(['a'], text, { topic: 'hearsay.jobs.q' });

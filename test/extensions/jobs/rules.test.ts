@@ -1,5 +1,5 @@
 import { expect, test, vi } from 'vitest';
-import { JOB_COST_BYTES, JOB_QUEUE_BYTES } from '../../../src/extensions/jobs/sender.ts';
+import { JOB_COST_BYTES, JOB_HOOK_BYTES, JOB_QUEUE_BYTES } from '../../../src/extensions/jobs/sender.ts';
 import { readText } from '../../helpers/files.ts';
 import { startWorld, upTo } from './world.ts';
 
@@ -35,13 +35,14 @@ test('a full queue rejects at once, keeps its jobs, and takes more when it has r
   const { queue, outcomes } = startWorld(['s']);
   const [q, controller] = [queue('s'), new AbortController()];
   const job = 'x'.repeat(32 * 1024 - JOB_COST_BYTES - 2);
-  const first = q.submit(job);
+  // The others share one signal.
+  const first = q.submit(job.slice(JOB_HOOK_BYTES));
   const others = upTo(JOB_QUEUE_BYTES / 32 / 1024 - 1).map(() => q.submit(job, { signal: controller.signal }));
   await expect(Promise.race([q.submit(1), 'waits'])).rejects.toMatchObject({ code: 'ERR_SEND_QUEUE_FULL' });
   controller.abort();
   expect(new Set((await outcomes(others)).map(({ code }) => code))).toEqual(new Set(['ERR_ABORTED']));
   q.work((text) => text.length);
-  expect(await outcomes([first, q.submit('abc')])).toEqual([job.length, 3]);
+  expect(await outcomes([first, q.submit('abc')])).toEqual([job.length - JOB_HOOK_BYTES, 3]);
 });
 
 // Guarantee job-3

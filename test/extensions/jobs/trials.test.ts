@@ -10,11 +10,14 @@ const SENDERS = ['s0', 's1', 'both'];
 const NAMES = [...new Set([...SENDERS, ...Object.keys(SLOTS)])];
 /** Neither of these may repeat or fail a job. */
 const HARMLESS = ['deploy', 'block'];
-const ALL = [...HARMLESS, 'kill', 'crash', 'pause', 'partition'];
+/** A `cut` is a deploy whose deadline ends jobs. It may repeat them, but not fail them. */
+const ORDERLY = [...HARMLESS, 'cut'];
+const ALL = [...ORDERLY, 'kill', 'crash', 'pause', 'partition'];
+const ENDING = ['kill', 'crash', 'deploy', 'cut'];
 /** How long after a fault its members may still take each other for dead, ms. */
 const HEALING_MS = 5000;
 
-async function trial(seed: number, kinds: string[]) {
+async function trial(seed: number, kinds: string[], longMs = 2500) {
   const { sim, runs, work, submit, delay } = startWorld(NAMES, { seed, network: { loss: 0.01 } });
   const prng = new Prng(seed);
   const below = (limit: number): number => Math.floor(prng.unit() * limit);
@@ -26,7 +29,7 @@ async function trial(seed: number, kinds: string[]) {
     const controller = below(10) === 0 ? new AbortController() : undefined;
     const call = { sender, life: sim.node(sender).life, atMs: sim.nowMs, controller, outcome: undefined };
     const key = calls.push(call) - 1;
-    submit(sender, key, pick([0, 0, 5, 50, 300, 300, 2500]), { signal: controller?.signal }).then(
+    submit(sender, key, pick([0, 0, 5, 50, 300, 300, below(8) ? 2500 : longMs]), { signal: controller?.signal }).then(
       (result) => (call.outcome = result === key ? 'done' : 'a wrong result'),
       (error) => (call.outcome = error.code),
     );
@@ -41,9 +44,10 @@ async function trial(seed: number, kinds: string[]) {
     if (kind === 'pause' || kind === 'block') sim[kind](name, ms);
     if (kind === 'kill' || kind === 'crash') sim.crash(name, { closeSockets: kind === 'kill' });
     if (kind === 'deploy') await sim.cluster(name).shutdown({ close: workers.get(name) ?? [] });
+    if (kind === 'cut') await sim.cluster(name).shutdown({ timeoutMs: 100 });
     await delay('clock', ms);
     heal?.();
-    if (['kill', 'crash', 'deploy'].includes(kind)) {
+    if (ENDING.includes(kind)) {
       sim.restart(name);
       if (name in SLOTS) workers.set(name, work(name, SLOTS[name]));
     }
@@ -61,12 +65,12 @@ async function trial(seed: number, kinds: string[]) {
   }
   await sim.untilAsync(Promise.all(strikes), 60_000);
   const isOpen = ({ sender, life, outcome }) => outcome === undefined && sim.node(sender).life === life;
-  await sim.untilAsync(() => !calls.some(isOpen), 120_000);
+  await sim.untilAsync(() => !calls.some(isOpen), 300_000);
 
   // Without further faults, each sender can fill every slot.
   sim.network.options.loss = 0;
   await sim.untilAsync(() => sim.isConverged(), 60_000);
-  await sim.runAsync(8000);
+  await sim.runAsync(6000 + longMs);
   const faulty = runs.splice(0);
   for (const sender of SENDERS) await sim.untilAsync(Promise.all(upTo(10).map((i) => submit(sender, i, 1000))), 1900);
   await sim.untilAsync(Promise.all([...workers.values()].map((worker) => worker.close())), 1000);
@@ -87,19 +91,27 @@ function check({ runs, calls, faults }): void {
     else if (outcome === 'ERR_ABORTED') expect(controller.signal.aborted, about).toBe(true);
     else if (outcome === 'ERR_CLUSTER_STOPPED')
       expect(
-        hasFault([sender], atMs, Infinity, (kind) => kind === 'deploy'),
+        hasFault([sender], atMs, Infinity, (kind) => kind === 'deploy' || kind === 'cut'),
         about,
       ).toBe(true);
     else {
       expect([undefined, 'ERR_NO_WORKER', 'ERR_OUTCOME_UNKNOWN'], about).toContain(outcome);
-      expect(hasFault(outcome ? NAMES : [sender], atMs, Infinity, isHarmful), about).toBe(true);
+      const isDisorderly = (kind: string): boolean => !ORDERLY.includes(kind);
+      expect(hasFault(outcome ? NAMES : [sender], atMs, Infinity, isDisorderly), about).toBe(true);
     }
     for (const [i, run] of own.entries()) {
-      expect(run.attempt, about).toBeLessThanOrEqual(3);
+      const shutdowns = faults.filter(({ kind }) => kind === 'cut' || kind === 'deploy').length;
+      expect(run.attempt, about).toBeLessThanOrEqual(3 + shutdowns);
       if (i === 0) continue;
       const before = own[i - 1];
       expect([run.id, run.attempt > before.attempt], about).toEqual([before.id, true]);
       expect(hasFault([sender, before.worker], Math.min(before.atMs, run.atMs), run.atMs, isHarmful), about).toBe(true);
+      // The obsolete attempt is aborted, unless it has ended before its sender could reach it.
+      const wasReachable =
+        before.endMs !== undefined && !hasFault([sender, before.worker], before.endMs, before.endMs, Boolean);
+      const hasSenderEnded = hasFault([sender], run.atMs, before.endMs, (kind) => ENDING.includes(kind));
+      if (before.endMs === undefined || (wasReachable && before.endMs > run.atMs && !hasSenderEnded))
+        expect(before.signal.aborted, about).toBe(true);
     }
   }
 }
@@ -107,13 +119,19 @@ function check({ runs, calls, faults }): void {
 test.each(seedsTo(sweep(6, 300)))(
   'under faults, every job settles, keeps to the slots and repeats only for a reason (seed %i)',
   LONG_SWEEP,
-  async (seed) => check(await trial(seed, ALL)),
+  async (seed) => check(await trial(seed, ALL, seed % 2 ? 2500 : 20_000)),
 );
 
 test.each(seedsTo(sweep(3, 100)))('deploys and blocked threads repeat no job (seed %i)', LONG_SWEEP, async (seed) => {
   const history = await trial(seed, HARMLESS);
   check(history);
   expect(history.runs.filter(({ attempt }) => attempt > 1)).toEqual([]);
+});
+
+test.each(seedsTo(sweep(2, 100)))('deploys that cut jobs off reject none (seed %i)', LONG_SWEEP, async (seed) => {
+  const history = await trial(seed, ORDERLY, 20_000);
+  check(history);
+  expect(history.calls.filter(({ outcome }) => outcome === 'ERR_OUTCOME_UNKNOWN')).toEqual([]);
 });
 
 test('a seed replays its trial, which has repeated jobs', LONG, async () => {

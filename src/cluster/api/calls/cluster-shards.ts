@@ -67,13 +67,13 @@ type Warn = (code: WarningCode, fields: object, message: string) => void;
 export class ClusterShards {
   /** Has a handover awaited before the process ends. A simulated member has no process. */
   beforeExit: ((handover: () => Promise<unknown>) => () => void) | undefined;
+  readonly interceptors = new Interceptors();
   readonly #cluster: ShardsCluster;
   readonly #links: MemberCalls;
   readonly #clock: Clock;
   readonly #warn: Warn;
   readonly #groupsClass: () => typeof Groups;
   readonly #opened = new Map<string, Shards | Singleton>();
-  readonly #interceptors = new Interceptors();
   readonly #lostZones = new Set<string | undefined>();
   /**
    * The value of #statesLost when drain() began. assertNoLoss() compares with it to find what the drain has discarded.
@@ -113,7 +113,7 @@ export class ClusterShards {
   intercept(interceptor: CallInterceptor): () => void {
     if (typeof interceptor !== 'function')
       throw invalidArgument(invalidValue('interceptor', interceptor, 'a function'));
-    return this.#interceptors.add(interceptor);
+    return this.interceptors.add(interceptor);
   }
 
   async overview(): Promise<ShardsStatus[]> {
@@ -262,7 +262,7 @@ export class ClusterShards {
       map: hostMapOf(cluster.map(HOSTS_MAP, cluster.mapNames().includes(HOSTS_MAP) ? undefined : MAP_OPTIONS)),
       calls: this.#links.calls,
       renewLeases: (request) => this.#links.renewLeases(request),
-      interceptors: this.#interceptors,
+      interceptors: this.interceptors,
       nesting: new Nesting(new AsyncLocalStorage<AnswerScope>()),
       member: (name) => {
         const member = cluster.member(name);

@@ -4,6 +4,7 @@ import { SERVICES_MAP } from '../../../core/wire/map-notes.ts';
 import { offersRoom } from '../../../core/wire/offers.ts';
 import type { MapOptions } from '../../../features/maps/map-options.ts';
 import { KEPT_MS, Offers } from '../../../features/offers/offers.ts';
+import { WORKER_PREFIX, WORKERS_MAX } from '../../../features/offers/row.ts';
 import { decodeRecord, INSTANCES_MAX, KEY_BYTES_MAX, RECORD_BYTES_MAX } from '../../../features/registry/record.ts';
 import type { Bridge } from '../../bridge/bridge.ts';
 import type { ClusterNode } from '../node.ts';
@@ -16,9 +17,9 @@ const OPTIONS: MapOptions = {
   // draining keeps calling it until the next anti-entropy exchange.
   antiEntropyIntervalMs: 5000,
   ownerTtlMs: KEPT_MS,
-  // The limits keep a member that lists millions of services from filling the memory of others. `ownRecords` is above
-  // INSTANCES_MAX because a closed instance still counts as a record for some minutes.
-  limits: { keyBytes: KEY_BYTES_MAX, valueBytes: RECORD_BYTES_MAX, ownRecords: 4 * INSTANCES_MAX },
+  // The limits keep a member that lists millions of services from filling the memory of others. `ownRecords` leaves
+  // room for ended offers, which still count as records for some minutes.
+  limits: { keyBytes: KEY_BYTES_MAX, valueBytes: RECORD_BYTES_MAX, ownRecords: 4 * (INSTANCES_MAX + WORKERS_MAX) },
 };
 
 export type ClusterOffers = Offers<ClusterMap>;
@@ -40,6 +41,7 @@ export function openOffers(cluster: OffersNode, bridge: Bridge, clock: Clock): C
     setRow: (row) => void bridge.call('setOffers', bytesOf(row)).catch(() => undefined),
     // An operator's request may have opened it.
     openMap: () => cluster.map(SERVICES_MAP, cluster.mapNames().includes(SERVICES_MAP) ? undefined : OPTIONS),
-    startOf: (key, value) => decodeRecord(key, value)?.bootMs,
+    startOf: (key, value) =>
+      key.startsWith(WORKER_PREFIX) ? Number.parseInt(value, 10) : decodeRecord(key, value)?.bootMs,
   });
 }

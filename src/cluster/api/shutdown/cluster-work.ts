@@ -78,7 +78,10 @@ export class ClusterWork {
       if (!(await this.#wait(pubSub.delivered()))) this.#warn('its listeners have got their last messages');
     }
     await this.finishCalls();
-    if (!(await this.#wait(workers.close(), this.#jobsMs))) this.#warn('its jobs have finished');
+    if (!(await this.#wait(workers.close(), this.#jobsMs))) {
+      this.#warn('its jobs have finished');
+      workers.abort('the shutdown of its worker has reached its deadline');
+    }
     await shards.drain();
   }
 

@@ -1,0 +1,52 @@
+import type { Cluster, JobStats } from '../../index.ts';
+import type { Shared } from './channel.ts';
+import { Directory } from './directory.ts';
+import { Endpoint } from './endpoint.ts';
+import { HeldPolls } from './held-polls.ts';
+import { Timers } from './timers.ts';
+
+/** The jobs of all names at one member. */
+export class MemberJobs implements Shared {
+  readonly cluster: Cluster;
+  readonly timers: Timers;
+  readonly held = new HeldPolls();
+  readonly directory: Directory;
+  /** Only the names that have a sender or a worker here. */
+  readonly #endpoints = new Map<string, Endpoint>();
+
+  static of(cluster: Cluster): MemberJobs {
+    cluster.jobWorkers.state ??= new MemberJobs(cluster);
+    return cluster.jobWorkers.state as MemberJobs;
+  }
+
+  private constructor(cluster: Cluster) {
+    this.cluster = cluster;
+    this.timers = new Timers(cluster.jobWorkers.clock);
+    this.directory = new Directory(cluster, (name, member) => this.#endpoints.get(name)?.onOffer(member));
+    cluster.on('join', ({ name }) => {
+      for (const endpoint of this.#endpoints.values()) endpoint.onJoin(name);
+    });
+    for (const event of ['dead', 'leave'] as const)
+      cluster.on(event, ({ name }) => {
+        for (const endpoint of this.#endpoints.values()) endpoint.onGone(name);
+      });
+  }
+
+  get stats(): JobStats[] | undefined {
+    return this.#endpoints.size > 0 ? [...this.#endpoints.values()].map(({ stats }) => stats) : undefined;
+  }
+
+  endpoint(name: string): Endpoint {
+    let endpoint = this.#endpoints.get(name);
+    if (!endpoint) {
+      endpoint = new Endpoint(this, name, () => this.#endpoints.delete(name));
+      this.#endpoints.set(name, endpoint);
+    }
+    return endpoint;
+  }
+
+  stop(): void {
+    this.timers.stop();
+    for (const endpoint of this.#endpoints.values()) endpoint.stop();
+  }
+}
