@@ -10,6 +10,7 @@ import { cpuUsOf } from '../cpu-time.ts';
 import { children, startServer } from '../servers.ts';
 import { sized } from '../size.ts';
 import { median } from '../statistics.ts';
+import { crowdRows } from './crowds.ts';
 import { openQueues, type Queue } from './queues.ts';
 
 const ROUNDS = sized(5, 1);
@@ -141,13 +142,14 @@ const rows = [
 for (const size of WAITING) rows.push(await waitingRow(size));
 workers.pop()?.disconnect();
 rows.push(await crashRow([...workers, await startWorker(1)]));
+rows.push(...(await crowdRows()));
 
 const lines = [
   `| three workers | hearsay | queue group of NATS ${version} | ratio |`,
   '|---|--:|--:|--:|',
   ...rows,
   '',
-  `Empty jobs show their rate, and their CPU time in all processes. Medians of ${ROUNDS} rounds, and of ${SLOW_ROUNDS} for the backlog; the slowest of ${SLOW_ROUNDS} kills. Only hearsay encrypts. ${methodLine('make bench NAME=jobs')}`,
+  `Empty jobs show their rate, and their CPU time in all processes. Medians of ${ROUNDS} rounds, and of ${SLOW_ROUNDS} for the backlog; the slowest of ${SLOW_ROUNDS} kills. Only hearsay encrypts. The last four rows run in one process, and a busy worker's job takes about 1 s. ${methodLine('make bench NAME=jobs')}`,
 ];
 console.log(lines.join('\n'));
 if (process.argv.includes('--write')) writeBetween('docs/performance.md', 'jobs', lines);

@@ -3,6 +3,7 @@ import { once } from 'node:events';
 import { Worker } from 'node:worker_threads';
 import { Cluster, Leaf } from 'hearsay';
 import { actors } from 'hearsay/actors';
+import { jobs } from 'hearsay/jobs';
 
 const MIB = 2 ** 20;
 const ignore = () => {};
@@ -44,6 +45,12 @@ const shardsOf = (cluster, name = 's') => cluster.shards(name, { count: 1, gain:
 const methods = { grow: (state) => void state.push(HUGE), fill: (state) => void state.push(HUGE[0].slice(100)) };
 const actorOf = (cluster) => actors(cluster, 'a', { count: 1, init: () => [], methods });
 
+function floodJobs(cluster, job, options = ignore) {
+  const queue = jobs(cluster, 'q');
+  queue.work(never);
+  return flood(1e6, (i) => queue.submit({ i, job }, options(i)));
+}
+
 const LIMITS = {
   sends: (cluster) => blockPeer(cluster).then(() => flood(2e6, () => cluster.send('b', 'x'))),
   broadcasts: (cluster) => blockPeer(cluster).then(() => flood(2e6, () => cluster.broadcast('x'))),
@@ -62,6 +69,14 @@ const LIMITS = {
     const { errors } = await Promise.race(Array.from({ length: 1025 }, () => cluster.ask([cluster.name], 'x')));
     return errors.get(cluster.name);
   },
+  jobs: (cluster) => floodJobs(cluster, ''),
+  'jobs outside ASCII': (cluster) => floodJobs(cluster, `€${'x'.repeat(10_000)}`),
+  'jobs with signals': (cluster) => floodJobs(cluster, '', () => ({ signal: new AbortController().signal })),
+  'followed jobs': (cluster) => {
+    cluster.interceptCalls((_, next) => next());
+    return floodJobs(cluster, '', (i) => ({ id: `order-${i}`, onStart() {}, onProgress() {} }));
+  },
+  workers: (cluster) => flood(10_001, (i) => jobs(cluster, `q${i}`).work(never)),
   maps: (cluster) => flood(10_001, (i) => cluster.map(`m${i}`)),
   'JSON value': (cluster) => cluster.map('m').setJson('k', HUGE),
   'names of shards': (cluster) => flood(1025, (i) => shardsOf(cluster, `s${i}`)),

@@ -58,5 +58,5 @@ test('names with line breaks and escapes stay apart, and are no services', async
   for (const name of names) jobs(sim.cluster('a'), name).work(() => name);
   await sim.cluster('a').registry().register({ name: 'db', port: 1 });
   expect(await outcomes(names.map((name) => jobs(sim.cluster('s'), name).submit(1)))).toEqual(names);
-  expect(registry.names()).toEqual(['db']);
+  expect(['db', ...names].map((name) => registry.listed(name).length)).toEqual([1, 0, 0, 0, 0, 0]);
 });

@@ -5,5 +5,5 @@ export const RELEASE = process.env['INTEROP_RELEASE'] as string;
 
 const load = (entry: string) => import(pathToFileURL(`${RELEASE}/dist/esm/${entry}.js`).href);
 
-/** What `hearsay` and `hearsay/actors` export there. */
-export const released = { ...(await load('index')), ...(await load('actors')) };
+/** What `hearsay`, `hearsay/actors` and `hearsay/jobs` export there. */
+export const released = { ...(await load('index')), ...(await load('actors')), ...(await load('jobs')) };
