@@ -4,6 +4,7 @@ import { type Backend, chooseBackend } from '../core/kernels/backend.ts';
 import type { ProfileName } from '../core/protocol/base/config.ts';
 import { profileFor, type TuningValues } from '../core/protocol/base/tuning.ts';
 import { ZONES_MAX } from '../core/protocol/table/scope.ts';
+import { invalidArgument } from '../core/util/error-helpers.ts';
 import { errorMessage } from '../core/util/error-message.ts';
 import { HearsayError } from '../core/util/errors.ts';
 import { parseDuration } from '../core/util/parse.ts';
@@ -217,8 +218,7 @@ function chosen({ kill, loss, scenario: name, nodes, maxP99 }: LoadTestCommandOp
   const scenario = loss === undefined ? (killed ?? scenarioOf(name)) : withLoss(loss, killed);
   if (maxP99 === undefined || scenario.hasP99) return scenario;
   const names = SCENARIOS.filter(({ hasP99 }) => hasP99).map((one) => one.name);
-  throw new HearsayError(
-    'ERR_ARGUMENT_INVALID',
+  throw invalidArgument(
     `--max-p99: the scenario ${scenario.name} has no p99; expected --kill, or one of ${names.join(', ')}`,
   );
 }
@@ -227,8 +227,7 @@ function killingOf(kill: string, nodes: number): Scenario {
   const match = /^(\d+|\d+(?:\.\d+)?(?=%))(%?)$/.exec(kill);
   const count = match ? Math.round(Number(match[1]) * (match[2] === '%' ? nodes / 100 : 1)) : 0;
   if (count < 1 || count >= nodes) {
-    throw new HearsayError(
-      'ERR_ARGUMENT_INVALID',
+    throw invalidArgument(
       `--kill: expected a whole number from 1 to ${nodes - 1}, or a share of that many as "2%", got ${kill}`,
     );
   }

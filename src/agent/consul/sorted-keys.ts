@@ -1,3 +1,5 @@
+import { partitionPoint } from '../../core/util/search.ts';
+
 /** A sorted set of keys. The keys with a given prefix are adjacent, so listing them needs no scan of all keys. */
 export class SortedKeys {
   readonly #keys: string[];
@@ -22,12 +24,6 @@ export class SortedKeys {
   }
 
   #firstFrom(key: string): number {
-    let [low, high] = [0, this.#keys.length];
-    while (low < high) {
-      const middle = (low + high) >>> 1;
-      if ((this.#keys[middle] as string) < key) low = middle + 1;
-      else high = middle;
-    }
-    return low;
+    return partitionPoint(this.#keys.length, (i) => (this.#keys[i] as string) < key);
   }
 }

@@ -1,5 +1,6 @@
 import { createServer } from 'node:net';
 import { formatHostPort } from '../../core/util/address.ts';
+import { invalidConfig } from '../../core/util/error-helpers.ts';
 import { HearsayError } from '../../core/util/errors.ts';
 import { CertificateRenewal } from './certificate.ts';
 import { Dispatcher } from './dispatcher.ts';
@@ -93,8 +94,7 @@ export function chooseServer({ server = 'auto', uwsFrom }: Pick<ListenOptions, '
   const uws = loadUws(uwsFrom);
   if (typeof uws !== 'string') return { uws, reason: 'uWebSockets.js is installed' };
   if (server === 'auto') return { reason: uws };
-  throw new HearsayError(
-    'ERR_CONFIG_INVALID',
+  throw invalidConfig(
     `http-server: ${uws}. Install it beside hearsay as docs/api.md says, or leave the choice to "auto"`,
   );
 }

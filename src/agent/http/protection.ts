@@ -1,5 +1,5 @@
 import { isLoopback, parseIp } from '../../core/util/address.ts';
-import { HearsayError } from '../../core/util/errors.ts';
+import { invalidConfig } from '../../core/util/error-helpers.ts';
 import type { Access } from './gate.ts';
 import type { Certificate } from './server-face.ts';
 
@@ -15,8 +15,7 @@ export function checkProtection(host: string, { tokens = [], isBehindProxy }: Ac
     ...(certificate ? [] : ['--http-certificate FILE and --http-key FILE']),
   ];
   if (missing.length === 0) return;
-  throw new HearsayError(
-    'ERR_CONFIG_INVALID',
+  throw invalidConfig(
     `http: other machines can reach ${host}. Add ${missing.join(', and ')}; or --behind-proxy, if a proxy encrypts and only it can reach this port`,
   );
 }

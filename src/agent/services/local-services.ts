@@ -1,7 +1,8 @@
 import type { Clock } from '../../core/util/clock.ts';
 import { lacksDescriptors, NO_DESCRIPTORS } from '../../core/util/descriptors.ts';
+import { invalidArgument } from '../../core/util/error-helpers.ts';
 import type { Announcement } from '../../features/registry/registration.ts';
-import { type Cluster, HearsayError, type Registration } from '../../index.ts';
+import type { Cluster, Registration } from '../../index.ts';
 import type { CheckResult } from '../checks/result.ts';
 import { CheckHost, RunningCheck, type SavedCheck } from '../checks/running-check.ts';
 import type { AgentLog } from '../log.ts';
@@ -237,10 +238,7 @@ export class LocalServices {
   #assertCapacity(checks: readonly CheckDefinition[]): void {
     const added = checks.filter(({ id }) => !this.#checks.has(id)).length;
     if (this.#checks.size + added <= CHECKS_MAX) return;
-    throw new HearsayError(
-      'ERR_ARGUMENT_INVALID',
-      `an agent may have ${CHECKS_MAX} checks; remove some, or start another agent for more`,
-    );
+    throw invalidArgument(`an agent may have ${CHECKS_MAX} checks; remove some, or start another agent for more`);
   }
 
   #notify(serviceId: string, followers = this.#followers): void {

@@ -1,6 +1,7 @@
 import { soleRoutedV6 } from '../../cluster/input/advertise.ts';
 import { NO_KEYS } from '../../cluster/input/keys-option.ts';
 import { parseAddressParts } from '../../core/util/address.ts';
+import { defined, type Overrides } from '../../core/util/options.ts';
 import { type ClusterOptions, HearsayError, type Logger } from '../../index.ts';
 import { keysIn } from '../input/secrets.ts';
 import { readText, type Warn } from '../input/text.ts';
@@ -16,7 +17,7 @@ const KEEP_GONE_MS = 24 * 3600 * 1000;
 export function clusterOptions(settings: Settings, seeds: readonly string[], logger: Logger): AgentClusterOptions {
   const { name, bind, profile, tags, zone, label, allowedCidrs, tuning, serfPool } = settings;
   const keys = readKeys(settings);
-  const options = withoutUndefined({
+  const options = defined<Overrides<ClusterOptions>>({
     name,
     bind,
     advertise: settings.advertise ?? podAddress(settings),
@@ -62,12 +63,6 @@ export function readKeys(
     if ((cause as NodeJS.ErrnoException | undefined)?.code === 'ENOENT' && keys.length > 0) return keys;
     throw new HearsayError('ERR_CONFIG_INVALID', `keysFile: ${message}`);
   }
-}
-
-type Possible<T> = { readonly [K in keyof T]: T[K] | undefined };
-
-function withoutUndefined(options: Possible<ClusterOptions>): ClusterOptions {
-  return Object.fromEntries(Object.entries(options).filter(([, value]) => value !== undefined)) as ClusterOptions;
 }
 
 export type AgentClusterOptions = ClusterOptions & { readonly seeds: readonly string[] };

@@ -1,5 +1,6 @@
 import { lookup } from 'node:dns/promises';
 import { parseAddressParts, parseIp } from '../../core/util/address.ts';
+import { invalidArgument } from '../../core/util/error-helpers.ts';
 import { HearsayError } from '../../core/util/errors.ts';
 import { invalidValue } from './describe.ts';
 
@@ -26,10 +27,7 @@ export interface HostPort {
 export function parseHostPort(text: string, defaultPort: number, field: string): HostPort {
   const { host, port = defaultPort } = parseAddressParts(text.slice(text.indexOf('/') + 1)) ?? {};
   if (!host) {
-    throw new HearsayError(
-      'ERR_ARGUMENT_INVALID',
-      invalidValue(field, text, '"host:port" with a port up to 65535 (IPv6 in brackets)'),
-    );
+    throw invalidArgument(invalidValue(field, text, '"host:port" with a port up to 65535 (IPv6 in brackets)'));
   }
   if (isLinkLocal(host)) throw new HearsayError('ERR_ARGUMENT_INVALID', invalidValue(field, text, NOT_LINK_LOCAL));
   return { host, port };

@@ -1,3 +1,4 @@
+import { invalidArgument } from '../../core/util/error-helpers.ts';
 import { HearsayError } from '../../core/util/errors.ts';
 import { jsonText } from '../../core/util/json-text.ts';
 import type { ServiceStatus } from '../../features/registry/types.ts';
@@ -162,11 +163,7 @@ export class LeafOffers {
   async register(service: LeafService): Promise<LeafRegistration> {
     if (this.#isOver) throw stopped();
     const key = `${service.name}:${service.port}`;
-    if (this.#own.has(key))
-      throw new HearsayError(
-        'ERR_ARGUMENT_INVALID',
-        `register: this leaf offers ${key} already; close() that one first`,
-      );
+    if (this.#own.has(key)) throw invalidArgument(`register: this leaf offers ${key} already; close() that one first`);
     const forget = (): void => void this.#own.delete(key);
     const registration = new LeafRegistration(service, this.#ask, () => this.renew(), forget);
     this.#own.set(key, registration);

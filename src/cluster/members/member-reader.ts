@@ -1,4 +1,4 @@
-import { HearsayError } from '../../core/util/errors.ts';
+import { invalidArgument } from '../../core/util/error-helpers.ts';
 import type { Member } from './member.ts';
 import { MemberSnapshot } from './member-snapshot.ts';
 import type { SharedArenas } from './shared-arenas.ts';
@@ -68,8 +68,5 @@ export class MemberReader {
 /** The handle of a cluster. Throws ERR_ARGUMENT_INVALID when its members are not in shared memory. */
 export function handleOf(name: string, arenas: SharedArenas | undefined): MemberHandle {
   if (arenas) return { name, arenas };
-  throw new HearsayError(
-    'ERR_ARGUMENT_INVALID',
-    "memberHandle: expected a cluster on thread 'worker', this one runs inline",
-  );
+  throw invalidArgument("memberHandle: expected a cluster on thread 'worker', this one runs inline");
 }

@@ -3,7 +3,7 @@ import type { StreamConnection } from '../transport/stream-connection.ts';
 import type { Address } from '../util/address.ts';
 import { bytesEqual } from '../util/bytes.ts';
 import { atOnce } from '../util/sliced-task.ts';
-import { decodeMessage } from '../wire/decode.ts';
+import { ackIn } from '../wire/decode.ts';
 import { encodeEndpoints } from '../wire/endpoints.ts';
 import type { NodeStreams } from './node-streams.ts';
 import { whyFailed } from './stream-problems.ts';
@@ -83,7 +83,8 @@ export class CrashWatch {
     connection.onData((chunk) => {
       const step = isHeld ? undefined : reader.pushOrDefer(chunk);
       if (step === 'more') return;
-      const theirView = step?.kind === 'message' ? ackPayload(step.message) : undefined;
+      const ack = step?.kind === 'message' ? ackIn(step.message) : undefined;
+      const theirView = ack && (ack.payload ?? new Uint8Array(0));
       const { local, remote } = connection;
       isHeld = theirView !== undefined;
       isEndToEnd = !!theirView && !!local && bytesEqual(theirView, encodeEndpoints(local, remote));
@@ -140,10 +141,4 @@ export async function hasEnded({ engine, world, watched }: NodeStreams, address:
       }),
     );
   return (await refuses(address)) && !(watched && (await refuses(watched)));
-}
-
-/** Returns the payload of an ack; undefined for any other message. */
-function ackPayload(message: Uint8Array): Uint8Array | undefined {
-  const ack = decodeMessage(message);
-  return typeof ack === 'object' && ack.type === 'ack' ? (ack.payload ?? new Uint8Array(0)) : undefined;
 }

@@ -1,4 +1,5 @@
 import type { Cipher } from '../util/cipher.ts';
+import { invalidArgument } from '../util/error-helpers.ts';
 import { HearsayError } from '../util/errors.ts';
 import { type BroadcastQueueArenaOptions, createBroadcastQueueArena } from './arenas/broadcast-queue.ts';
 import { createDeltaArena, type DeltaArenaOptions } from './arenas/delta.ts';
@@ -72,10 +73,6 @@ export interface EngineKernelOptions {
   readonly rngSeed: number;
   /** Puts the member table and its interners in shared memory, so that other threads can read them. Default false. */
   readonly shared?: boolean;
-  /** The port to assume when a received message gives a member's port as 0 (protocol §7.6). Default 0. */
-  readonly defaultPort?: number;
-  /** How long a member must be dead before a node at another address may reuse its name, ms. Default 0 = never. */
-  readonly deadReclaimMs?: number;
   /** Kernels that all engines of a thread may share. By default the engine gets its own. */
   readonly codec?: PacketCodec;
   readonly stateCodec?: PacketCodec;
@@ -207,8 +204,7 @@ function nativeBackend(addon: NativeAddon, reason: string): Backend {
 
 function ofClass<T extends Interner>(expected: abstract new (...args: never) => T, given: Interner, field: string): T {
   if (given instanceof expected) return given;
-  throw new HearsayError(
-    'ERR_ARGUMENT_INVALID',
+  throw invalidArgument(
     `${field}: expected an interner of the same backend as the table, got one of "${given.backend}"`,
   );
 }
@@ -267,8 +263,6 @@ function withEngineKernels(name: BackendName, reason: string, makers: Makers): B
             capacity: members,
             nameCapacity: names.capacity,
             rngSeed,
-            defaultPort: options.defaultPort ?? 0,
-            deadReclaimMs: options.deadReclaimMs ?? 0,
             ...(options.compact ? { outCapacity: COMPACT_CHANGES } : {}),
             shared,
           },

@@ -6,6 +6,7 @@ import { bytesOf } from '../util/bytes.ts';
 import type { SlicedTask } from '../util/sliced-task.ts';
 import { announcesMaps } from '../wire/capabilities.ts';
 import { MESSAGE, STATUS } from '../wire/constants.ts';
+import { ackIn } from '../wire/decode.ts';
 import { openLayerFrame } from '../wire/layer-frame.ts';
 import type { StreamReader } from '../wire/stream.ts';
 import type { PackJob } from '../wire/stream-job.ts';
@@ -29,7 +30,6 @@ import { PAUSE_ALLOWANCES_MS } from './detector/timing.ts';
 import { fireTimer } from './fire-timer.ts';
 import type { Layer } from './layer.ts';
 import { type LayerStep, namedCommand } from './layer-runner/layers.ts';
-import { ackSeqNo } from './packets/streams.ts';
 import { type EngineParts, makeParts } from './parts.ts';
 import type { StateDraft } from './sync/state-draft.ts';
 import { queueCounter } from './table/queue-fields.ts';
@@ -637,7 +637,7 @@ export class GossipEngine {
     if (!(answer instanceof Uint8Array)) return { bytes: NO_BYTES, state: answer, more: false };
     const { streamEnvelope } = this.#parts;
     const bytes = yield* streamEnvelope.wrapInTurns(streamEnvelope.pack(answer), false);
-    if (this.#parts.self.isFast && ackSeqNo(answer) === HEARTBEAT) return { bytes, more: false, isWatch: true };
+    if (this.#parts.self.isFast && ackIn(answer)?.seqNo === HEARTBEAT) return { bytes, more: false, isWatch: true };
     return { bytes, more: answer[0] === MESSAGE.sync };
   }
 

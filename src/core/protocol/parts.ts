@@ -3,6 +3,7 @@ import type { Address } from '../util/address.ts';
 import { bytesOf } from '../util/bytes.ts';
 import { Prng } from '../util/prng.ts';
 import { MESSAGE } from '../wire/constants.ts';
+import { ackIn } from '../wire/decode.ts';
 import { PacketEnvelope } from '../wire/packet.ts';
 import { RUMOR_ORIGIN_BYTES_MAX } from '../wire/rumor.ts';
 import { StreamEnvelope } from '../wire/stream.ts';
@@ -45,7 +46,7 @@ import { Membership, type TableWatcher } from './membership/membership.ts';
 import { DirectUpdates } from './packets/direct-updates.ts';
 import { Gate } from './packets/gate.ts';
 import { Outbox } from './packets/outbox.ts';
-import { ackSeqNo, Streams } from './packets/streams.ts';
+import { Streams } from './packets/streams.ts';
 import { Unicast } from './packets/unicast.ts';
 import { UpdateQueue } from './packets/update-queue.ts';
 import { AddressValidation } from './probe/address-validation.ts';
@@ -177,7 +178,7 @@ export function makeParts(config: EngineConfig, kernels: EngineKernels, emit: (e
           onOpen?.();
           return ping;
         },
-        finish: (_, reply, error) => report(reply !== undefined && ackSeqNo(reply) === seqNo, error),
+        finish: (_, reply, error) => report(reply !== undefined && ackIn(reply)?.seqNo === seqNo, error),
       }),
   };
   const polls = new MajorityPolls(port);

@@ -85,17 +85,7 @@ export class NetTransport implements Transport {
   get stats(): TransportStats {
     const packets = this.#packets?.stats ?? this.#noPackets;
     const streams = this.#streams?.stats ?? { streamsOpened: 0, streamsAccepted: 0, streamsRefused: 0 };
-    return {
-      packetsSent: packets.packetsSent,
-      bytesSent: packets.bytesSent,
-      packetsReceived: packets.packetsReceived,
-      bytesReceived: packets.bytesReceived,
-      packetsDropped: packets.packetsDropped,
-      packetsOverflowed: this.#packets?.kernelDrops() ?? 0,
-      streamsOpened: streams.streamsOpened,
-      streamsAccepted: streams.streamsAccepted,
-      streamsRefused: streams.streamsRefused,
-    };
+    return { ...packets, packetsOverflowed: this.#packets?.kernelDrops() ?? 0, ...streams };
   }
 
   async start(handlers: TransportHandlers): Promise<Address> {

@@ -1,3 +1,4 @@
+import { fromHex, toHex } from './bytes.ts';
 import { parseText } from './parse.ts';
 
 /**
@@ -56,14 +57,12 @@ export function formatIp(ip: Uint8Array): string {
   if (ip.length === 4) return `${ip[0]}.${ip[1]}.${ip[2]}.${ip[3]}`;
   if (ip.length !== 16) return '';
   if (isMappedV4(ip)) return `::ffff:${ip.subarray(12).join('.')}`;
-  const groups: number[] = [];
-  for (let i = 0; i < 16; i += 2) groups.push(((ip[i] as number) << 8) | (ip[i + 1] as number));
-  return compressGroups(groups);
+  return canonicalV6(toHex(ip).replace(/.{4}\B/g, '$&:'));
 }
 
 /** The text that a socket of the operating system expects: mapped IPv4 becomes plain IPv4. */
 export function socketHost(ip: Uint8Array): string {
-  return ip.length === 16 && isMappedV4(ip) ? ip.subarray(12).join('.') : formatIp(ip);
+  return formatIp(plainIp(ip));
 }
 
 /** Parses the text of an IPv4 (4 bytes) or IPv6 (16 bytes) address; undefined when it is neither. */
@@ -112,50 +111,15 @@ function parseV4(text: string): Uint8Array | undefined {
 
 function parseV6(text: string): Uint8Array | undefined {
   const bare = text.split('%', 1)[0] as string;
-  const halves = bare.split('::');
-  if (halves.length > 2) return undefined;
-  const head = groupsOf(halves[0] as string);
-  const tail = halves.length === 2 ? groupsOf(halves[1] as string) : [];
-  if (!head || !tail) return undefined;
-  const missing = 8 - head.length - tail.length;
-  if (halves.length === 2 ? missing < 1 : missing !== 0) return undefined;
-  const groups = [...head, ...new Array<number>(missing).fill(0), ...tail];
-  const out = new Uint8Array(16);
-  groups.forEach((group, i) => {
-    out[2 * i] = group >> 8;
-    out[2 * i + 1] = group & 255;
-  });
-  return out;
+  if (!/^[\da-f:.]+$/i.test(bare) || !URL.canParse(`http://[${bare}]`)) return undefined;
+  const [head = [], tail = []] = canonicalV6(bare)
+    .split('::')
+    .map((half) => (half === '' ? [] : half.split(':')));
+  const groups = [...head, ...new Array<string>(8 - head.length - tail.length).fill('0'), ...tail];
+  return fromHex(groups.map((group) => group.padStart(4, '0')).join(''));
 }
 
-function groupsOf(text: string): number[] | undefined {
-  if (text === '') return [];
-  const groups: number[] = [];
-  const parts = text.split(':');
-  for (const [i, part] of parts.entries()) {
-    if (part.includes('.') && i === parts.length - 1) {
-      const v4 = parseV4(part);
-      if (!v4) return undefined;
-      groups.push(((v4[0] as number) << 8) | (v4[1] as number), ((v4[2] as number) << 8) | (v4[3] as number));
-    } else if (/^[0-9a-fA-F]{1,4}$/.test(part)) {
-      groups.push(Number.parseInt(part, 16));
-    } else return undefined;
-  }
-  return groups;
-}
-
-function compressGroups(groups: readonly number[]): string {
-  let bestStart = -1;
-  let bestLength = 1;
-  for (let i = 0; i < 8; i++) {
-    let length = 0;
-    while (i + length < 8 && groups[i + length] === 0) length++;
-    if (length > bestLength) {
-      bestStart = i;
-      bestLength = length;
-    }
-  }
-  const text = groups.map((group) => group.toString(16));
-  if (bestStart < 0) return text.join(':');
-  return `${text.slice(0, bestStart).join(':')}::${text.slice(bestStart + bestLength).join(':')}`;
+/** The shortest form of a valid IPv6 address (RFC 5952), which has only hexadecimal groups. */
+function canonicalV6(text: string): string {
+  return new URL(`http://[${text}]`).hostname.slice(1, -1);
 }

@@ -1,3 +1,4 @@
+import { invalidArgument } from './error-helpers.ts';
 import { errorMessage } from './error-message.ts';
 import { type ErrorCode, HearsayError } from './errors.ts';
 
@@ -58,10 +59,7 @@ export function jsonText(value: unknown, root = 'value', sizeCode: ErrorCode = '
     throw new HearsayError('ERR_ARGUMENT_INVALID', `${root}: expected a JSON value: ${errorMessage(cause)}`, { cause });
   }
   if (problem === TOO_LONG) throw new HearsayError(sizeCode, tooLong(root));
-  throw new HearsayError(
-    'ERR_ARGUMENT_INVALID',
-    `${describe(root, problem ?? { path: '', found: typeof value })}. ${FIX}`,
-  );
+  throw invalidArgument(`${describe(root, problem ?? { path: '', found: typeof value })}. ${FIX}`);
 }
 
 function tooLong(root: string): string {

@@ -251,16 +251,8 @@ export function encodeDead(out: Uint8Array, at: number, dead: Accusation): numbe
 }
 
 export function encodeAlive(out: Uint8Array, at: number, alive: Alive): number {
-  const ext = alive.ext ?? 0;
-  const layers = alive.layers ?? 0;
   const w = writer.reset(out, at).byte(MESSAGE.alive);
-  w.mapHeader(6 + (alive.startedMs ? 1 : 0) + (layers === 0 ? 0 : 1) + (ext === 0 ? 0 : 1));
-  bytesField(w, KEY.addr, alive.addr);
-  startField(w, alive);
-  if (layers !== 0) w.verbatim(KEY.layers).uint(layers);
-  extWord(w, ext);
-  w.verbatim(KEY.incarnation).uint(alive.incarnation);
-  bytesField(w, KEY.meta, alive.meta);
+  memberFields(w, 6, alive);
   w.verbatim(KEY.node).raw(alive.node);
   w.verbatim(KEY.port).uint(alive.port);
   bytesField(w, KEY.vsn, alive.vsn);
@@ -333,17 +325,8 @@ export function encodePushPullHeader(out: Uint8Array, at: number, header: PushPu
 
 /** One node state of a push/pull. It has no type byte. */
 export function encodeNodeState(out: Uint8Array, at: number, node: NodeState): number {
-  const ext = node.ext ?? 0;
-  const layers = node.layers ?? 0;
-  const w = writer
-    .reset(out, at)
-    .mapHeader(7 + (node.startedMs ? 1 : 0) + (layers === 0 ? 0 : 1) + (ext === 0 ? 0 : 1));
-  bytesField(w, KEY.addr, node.addr);
-  startField(w, node);
-  if (layers !== 0) w.verbatim(KEY.layers).uint(layers);
-  extWord(w, ext);
-  w.verbatim(KEY.incarnation).uint(node.incarnation);
-  bytesField(w, KEY.meta, node.meta);
+  const w = writer.reset(out, at);
+  memberFields(w, 7, node);
   w.verbatim(KEY.name).raw(node.name);
   w.verbatim(KEY.port).uint(node.port);
   w.verbatim(KEY.state).int(node.state);
@@ -454,4 +437,16 @@ function key(name: string): Uint8Array {
   out[0] = 0xa0 | text.length;
   out.set(text, 1);
   return out;
+}
+
+/** Begins an alive message or a node state, which has `count` fields of memberlist, with the fields that both have. */
+function memberFields(w: MsgpackWriter, count: number, member: Alive | NodeState): void {
+  const { ext = 0, layers = 0 } = member;
+  w.mapHeader(count + (member.startedMs ? 1 : 0) + (layers === 0 ? 0 : 1) + (ext === 0 ? 0 : 1));
+  bytesField(w, KEY.addr, member.addr);
+  startField(w, member);
+  if (layers !== 0) w.verbatim(KEY.layers).uint(layers);
+  extWord(w, ext);
+  w.verbatim(KEY.incarnation).uint(member.incarnation);
+  bytesField(w, KEY.meta, member.meta);
 }

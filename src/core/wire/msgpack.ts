@@ -91,7 +91,7 @@ export class MsgpackReader {
     }
     if (head >= 0xdc && head <= 0xdf) {
       this.structKind = head < 0xde ? STRUCT.list : STRUCT.map;
-      this.entries = (head & 1) === 0 ? this.#u16() : this.#u32();
+      this.entries = (head & 1) === 0 ? this.#big(2) : this.#big(4);
       return this.ok;
     }
     this.fail(REJECT.malformed);
@@ -179,17 +179,12 @@ export class MsgpackReader {
    * to compare with a limit.
    */
   readMachineInt(): number {
-    const head = this.#head();
-    if (head < 0 || head === 0xc0) return 0;
-    const value = this.#integer(head);
-    if (this.status !== REJECT.none) return 0;
-    // Refuse a uint64 (0xcf) of 2^63 or more. Test its top bit rather than `value`, because the valid 2^63 - 1 also
-    // rounds to 2^63 as a double.
-    if (head === 0xcf && (this.bytes[this.pos - 8] as number) > 127) {
-      this.fail(REJECT.malformed);
-      return 0;
-    }
-    return value;
+    const isUint64 = this.bytes[this.pos] === 0xcf;
+    const value = this.readInt(Number.NEGATIVE_INFINITY, Number.POSITIVE_INFINITY);
+    // Refuse a uint64 of 2^63 or more. Test its top bit rather than `value`, because the valid 2^63 - 1 also rounds to
+    // 2^63.
+    if (this.ok && isUint64 && (this.bytes[this.pos - 8] as number) > 127) this.fail(REJECT.malformed);
+    return this.ok ? value : 0;
   }
 
   /** true, false, nil (false), or the small integers 0 and 1. */
@@ -272,35 +267,22 @@ export class MsgpackReader {
     return this.bytes[this.pos++] as number;
   }
 
-  #u8(): number {
-    return this.#big(1);
-  }
-
-  #u16(): number {
-    return this.#big(2);
-  }
-
-  #u32(): number {
-    return this.#big(4);
-  }
-
   /** Big-endian unsigned integer of up to 4 bytes. */
   #big(width: number): number {
     if (this.end - this.pos < width) {
       this.fail(REJECT.truncated);
       return 0;
     }
-    let value = 0;
-    for (let i = 0; i < width; i++) value = value * 256 + (this.bytes[this.pos++] as number);
-    return value;
+    this.pos += width;
+    return this.#peek(this.pos - width, width);
   }
 
   /** Length of a raw, str8 or bin after its type byte was read; -1 for other types. May set the status. */
   #rawLength(head: number): number {
     if (head >= 0xa0 && head <= 0xbf) return head & 31;
-    if (head === 0xd9 || head === 0xc4) return this.#u8();
-    if (head === 0xda || head === 0xc5) return this.#u16();
-    if (head === 0xdb || head === 0xc6) return this.#u32();
+    if (head === 0xd9 || head === 0xc4) return this.#big(1);
+    if (head === 0xda || head === 0xc5) return this.#big(2);
+    if (head === 0xdb || head === 0xc6) return this.#big(4);
     return -1;
   }
 
@@ -320,7 +302,7 @@ export class MsgpackReader {
     this.packed = true;
     this.length = 0;
     this.pos++;
-    const count = head <= 0x9f ? head & 15 : head === 0xdc ? this.#u16() : this.#u32();
+    const count = head <= 0x9f ? head & 15 : head === 0xdc ? this.#big(2) : this.#big(4);
     const start = this.pos;
     for (let i = 0; i < count && this.status === REJECT.none; i++) this.readUint(255);
     if (this.status !== REJECT.none) return false;

@@ -1,4 +1,4 @@
-import { HearsayError } from '../util/errors.ts';
+import { invalidArgument } from '../util/error-helpers.ts';
 import { MESSAGE, REJECT } from './constants.ts';
 
 /**
@@ -30,8 +30,7 @@ export function rumorPrefixBytes(originBytes: number): number {
 export function encodeRumor(out: Uint8Array, at: number, rumor: Rumor): number {
   const { id, origin, payload } = rumor;
   if (id.length !== RUMOR_ID_BYTES || origin.length > RUMOR_ORIGIN_BYTES_MAX) {
-    throw new HearsayError(
-      'ERR_ARGUMENT_INVALID',
+    throw invalidArgument(
       `rumor: expected an id of 8 bytes and an origin of at most 255, got ${id.length} and ${origin.length}`,
     );
   }

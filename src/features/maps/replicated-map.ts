@@ -1,4 +1,5 @@
 import { bytesEqual, bytesOf, jsonIn, textOf } from '../../core/util/bytes.ts';
+import { invalidArgument } from '../../core/util/error-helpers.ts';
 import { HearsayError } from '../../core/util/errors.ts';
 import { jsonText } from '../../core/util/json-text.ts';
 import { AS_IS, MS, readOptions } from '../../core/util/options.ts';
@@ -487,13 +488,10 @@ export class ReplicatedMap {
     const { ttlMs = 0 } = readOptions('map.set()', options, { ttlMs: MS });
     const keyBytes = keyBytesOf('key', key, this.#store.limits.keyBytes);
     if (typeof value !== 'string' && !(value instanceof Uint8Array)) {
-      throw new HearsayError('ERR_ARGUMENT_INVALID', `value: expected bytes or a text, got ${typeof value}`);
+      throw invalidArgument(`value: expected bytes or a text, got ${typeof value}`);
     }
     if (!Number.isInteger(ttlMs) || ttlMs < 0 || ttlMs > TTL_MAX_MS) {
-      throw new HearsayError(
-        'ERR_ARGUMENT_INVALID',
-        `ttlMs: expected a whole number from 0 to ${TTL_MAX_MS}, got ${String(ttlMs)}`,
-      );
+      throw invalidArgument(`ttlMs: expected a whole number from 0 to ${TTL_MAX_MS}, got ${String(ttlMs)}`);
     }
     const bytes = typeof value === 'string' ? borrowedBytesOf(value) : value;
     this.#store.write(recordKey(space, group, keyBytes), bytes, ttlMs === 0 ? 0 : this.#store.wallMs + ttlMs);

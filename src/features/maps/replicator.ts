@@ -1,6 +1,7 @@
 import type { MapRecords } from '../../core/kernels/contract.ts';
 import { BoundedMap } from '../../core/util/bounded-map.ts';
 import { bytesOf, concatBytes } from '../../core/util/bytes.ts';
+import { invalidArgument } from '../../core/util/error-helpers.ts';
 import { HearsayError } from '../../core/util/errors.ts';
 import { Fifo } from '../../core/util/fifo.ts';
 import { HASH_START, hash32 } from '../../core/util/hash.ts';
@@ -194,16 +195,12 @@ export class Replicator {
 
   /** Opens a map, or returns the open one and ignores `options`. Throws ERR_ARGUMENT_INVALID and ERR_MAP_LIMIT. */
   open(name: string, options: MapOptions = {}, isStandby = false): ReplicatedMap {
-    if (name === DIRECTORY)
-      throw new HearsayError('ERR_ARGUMENT_INVALID', `map: the name ${JSON.stringify(name)} is reserved; use another`);
+    if (name === DIRECTORY) throw invalidArgument(`map: the name ${JSON.stringify(name)} is reserved; use another`);
     const known = this.#maps.get(name);
     if (known && !known.map.isClosed) return known.map;
     const nameBytes = bytesOf(name);
     if (nameBytes.length < 1 || nameBytes.length > MAP_NAME_BYTES_MAX) {
-      throw new HearsayError(
-        'ERR_ARGUMENT_INVALID',
-        `map: expected a name of 1 to ${MAP_NAME_BYTES_MAX} bytes, got ${nameBytes.length}`,
-      );
+      throw invalidArgument(`map: expected a name of 1 to ${MAP_NAME_BYTES_MAX} bytes, got ${nameBytes.length}`);
     }
     const [resolved, limits] = [resolveMapOptions(options), checkLimits(options.limits)];
     if (!known && this.#maps.size + this.#parked.size > MAPS_MAX)

@@ -1,3 +1,4 @@
+import { partitionPoint } from '../../core/util/search.ts';
 import { addressOf, noteDistinct, withoutDoubles } from './doubles.ts';
 import type { Instance } from './types.ts';
 
@@ -73,11 +74,5 @@ function accepts({ health }: Instance): boolean {
 
 /** Index of the first instance whose id is not below this one. */
 function placeOf(sorted: readonly Instance[], id: string): number {
-  let [low, high] = [0, sorted.length];
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if ((sorted[middle] as Instance).id < id) low = middle + 1;
-    else high = middle;
-  }
-  return low;
+  return partitionPoint(sorted.length, (i) => (sorted[i] as Instance).id < id);
 }

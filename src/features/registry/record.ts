@@ -1,5 +1,5 @@
 import { bytesOf } from '../../core/util/bytes.ts';
-import { HearsayError } from '../../core/util/errors.ts';
+import { invalidArgument } from '../../core/util/error-helpers.ts';
 import { isIntegerWithin } from '../../core/util/numbers.ts';
 import type { Meta, ServiceStatus } from './types.ts';
 
@@ -49,8 +49,7 @@ export function worse(a: ServiceStatus, b: ServiceStatus): ServiceStatus {
 /** Checks the name of a service that a program registers for itself. Throws ERR_ARGUMENT_INVALID. */
 export function checkHostName(name: unknown): string {
   if (typeof name === 'string' && HOST_NAME.test(name)) return name;
-  throw new HearsayError(
-    'ERR_ARGUMENT_INVALID',
+  throw invalidArgument(
     `name: expected 1 to 63 lower-case letters, digits and hyphens, as in a host name, got ${JSON.stringify(name)}`,
   );
 }
@@ -58,10 +57,7 @@ export function checkHostName(name: unknown): string {
 /** Checks the name of any service. Throws ERR_ARGUMENT_INVALID. */
 export function checkName(name: unknown): string {
   if (typeof name === 'string' && NAME.test(name)) return name;
-  throw new HearsayError(
-    'ERR_ARGUMENT_INVALID',
-    `name: expected 1 to 255 characters on one line, got ${JSON.stringify(name)}`,
-  );
+  throw invalidArgument(`name: expected 1 to 255 characters on one line, got ${JSON.stringify(name)}`);
 }
 
 export function isHost(value: unknown): value is string {
@@ -94,8 +90,7 @@ export function encodeRecord({ host, status, tags, meta, weight, since, bootMs }
   const tied = JSON.stringify({ ...fields, l: bootMs ? since - bootMs : undefined });
   if (length <= RECORD_BYTES_MAX) return length + tied.length - text.length <= RECORD_BYTES_MAX ? tied : text;
   const [tagBytes, metaBytes] = [fields.t, fields.m].map((field) => bytesOf(JSON.stringify(field) ?? '').length);
-  throw new HearsayError(
-    'ERR_ARGUMENT_INVALID',
+  throw invalidArgument(
     `tags and meta: expected at most ${RECORD_BYTES_MAX} bytes as JSON for the whole instance, got ${length}, of which ${tagBytes} are tags and ${metaBytes} are meta; every member keeps them, so store larger data elsewhere and announce its address`,
   );
 }

@@ -1,4 +1,5 @@
 import type { Prng } from '../../core/util/prng.ts';
+import { partitionPoint } from '../../core/util/search.ts';
 
 interface Weighted {
   readonly id: string;
@@ -74,12 +75,6 @@ export class WeightedDraws<T extends Weighted> {
       for (const { weight } of items) this.#sums.push((this.#sums.at(-1) ?? 0) + weight);
     }
     const drawn = this.#prng.unit() * (this.#sums.at(-1) as number);
-    let [low, high] = [0, items.length - 1];
-    while (low < high) {
-      const middle = (low + high) >>> 1;
-      if (drawn < (this.#sums[middle] as number)) high = middle;
-      else low = middle + 1;
-    }
-    return items[low] as T;
+    return items[partitionPoint(items.length - 1, (i) => (this.#sums[i] as number) <= drawn)] as T;
   }
 }

@@ -17,7 +17,7 @@ import {
   type StatusReply,
 } from './messages.ts';
 import type { ShardsPort } from './port.ts';
-import type { ShardCounters } from './types.ts';
+import { ShardCounters } from './types.ts';
 
 /** A control message that has not been written to its link within this time is cancelled, ms. */
 const UNSENT_MS = 3000;
@@ -42,19 +42,7 @@ export class Context {
   readonly clock: Clock;
   readonly hosts: HostList;
   readonly prng: Prng;
-  readonly counters: ShardCounters = {
-    calls: 0,
-    callsFailed: 0,
-    answered: 0,
-    claimed: 0,
-    received: 0,
-    handedOver: 0,
-    dropped: 0,
-    statesLost: 0,
-    merged: 0,
-    callbackFaults: 0,
-    malformed: 0,
-  };
+  readonly counters = new ShardCounters();
   record: HostRecord;
   isStopped = false;
   /** The running timers, by their cancel function. The value is the timer's `onStop` callback, which stop() calls. */

@@ -218,29 +218,29 @@ export interface ShardsStatus {
 }
 
 /** One member's counters for one named set of shards or one singleton, since its start. */
-export interface ShardCounters {
+export class ShardCounters {
   /** Calls of ask() at this member. */
-  calls: number;
+  calls = 0;
   /** Calls of ask() that were rejected. */
-  callsFailed: number;
+  callsFailed = 0;
   /** Calls that this host has run. */
-  answered: number;
+  answered = 0;
   /** Shards that this host has created, or reopened after it found that no other host had taken them. */
-  claimed: number;
+  claimed = 0;
   /** Shards that this host has received from another host. */
-  received: number;
+  received = 0;
   /** Shards that this host has handed over to another host. */
-  handedOver: number;
+  handedOver = 0;
   /** Shards that this host has closed without a handoff, including empty and abandoned ones. */
-  dropped: number;
+  dropped = 0;
   /** States that this host has discarded. Each is reported in a HEARSAY_SHARD_LOST warning. */
-  statesLost: number;
+  statesLost = 0;
   /** Conflicts that `merge` has resolved here. */
-  merged: number;
+  merged = 0;
   /** Callbacks that threw or hung, and oversized states. */
-  callbackFaults: number;
+  callbackFaults = 0;
   /** Malformed messages of other members. */
-  malformed: number;
+  malformed = 0;
 }
 
 /** This member's state and counters for one named set of shards, or for one singleton. */

@@ -5,7 +5,7 @@ import { setFlagsFromString } from 'node:v8';
 import { Worker } from 'node:worker_threads';
 import type { BackendName } from '../../core/kernels/contract.ts';
 import type { EngineConfig, ProfileName } from '../../core/protocol/base/config.ts';
-import { HearsayError } from '../../core/util/errors.ts';
+import { invalidArgument } from '../../core/util/error-helpers.ts';
 import { workerOptions } from '../../core/util/node-options.ts';
 import { Prng } from '../../core/util/prng.ts';
 import { differencesOf } from './differences.ts';
@@ -122,8 +122,7 @@ export function estimateBytes(nodes: number, hasZones = false): number {
 export function scenarioOf(name: string): Scenario {
   const found = SCENARIOS.find((scenario) => scenario.name === name);
   if (!found) {
-    throw new HearsayError(
-      'ERR_ARGUMENT_INVALID',
+    throw invalidArgument(
       `scenario: expected one of ${SCENARIOS.map((scenario) => scenario.name).join(', ')}, got ${JSON.stringify(name)}`,
     );
   }
@@ -149,8 +148,7 @@ export function checkMemory(
   const gib = (bytes: number): string => (bytes / 2 ** 30).toFixed(1);
   const place = containerBytes < machineBytes ? 'in this container' : 'here';
   const fits = Math.floor(Math.sqrt(Math.max(0, available - 200 * 2 ** 20) / (bytesPerRow(hasZones) + 4)));
-  throw new HearsayError(
-    'ERR_ARGUMENT_INVALID',
+  throw invalidArgument(
     `nodes: ${nodes} take about ${gib(needed)} GiB, and ${gib(available)} GiB are free ${place}${fits > 0 ? `; about ${fits} would fit` : ''}`,
   );
 }

@@ -10,6 +10,7 @@ import type { GossipEvent, ProtocolEvent } from '../../core/protocol/base/types.
 import type { FeatureEvent } from '../../core/protocol/built-in.ts';
 import type { GossipEngine } from '../../core/protocol/engine.ts';
 import type { Address } from '../../core/util/address.ts';
+import { invalidArgument } from '../../core/util/error-helpers.ts';
 import { HearsayError } from '../../core/util/errors.ts';
 import { HASH_START, hash32 } from '../../core/util/hash.ts';
 import { defined } from '../../core/util/options.ts';
@@ -163,10 +164,7 @@ export class Simulation {
    */
   addNode(name: string, options: NodeOptions = {}): SimNode {
     if (this.nodes.has(name)) {
-      throw new HearsayError(
-        'ERR_ARGUMENT_INVALID',
-        `name: expected one that no node has yet, got ${JSON.stringify(name)}`,
-      );
+      throw invalidArgument(`name: expected one that no node has yet, got ${JSON.stringify(name)}`);
     }
     checkNodeOptions(options);
     const index = this.nodes.size + 1;
@@ -206,7 +204,7 @@ export class Simulation {
   /** The node with this name. Throws ERR_ARGUMENT_INVALID when there is none. */
   node(name: string): SimNode {
     const found = this.nodes.get(name);
-    if (!found) throw new HearsayError('ERR_ARGUMENT_INVALID', `name: no node has the name ${JSON.stringify(name)}`);
+    if (!found) throw invalidArgument(`name: no node has the name ${JSON.stringify(name)}`);
     return found;
   }
 
@@ -225,8 +223,7 @@ export class Simulation {
   cluster(name: string): Cluster {
     const node = this.node(name);
     if (!node.isUp) {
-      throw new HearsayError(
-        'ERR_ARGUMENT_INVALID',
+      throw invalidArgument(
         `name: expected a node that is up, got ${JSON.stringify(name)}, which has ended; restart() it first`,
       );
     }
@@ -246,8 +243,7 @@ export class Simulation {
   /** Adds a checker. Throws ERR_ARGUMENT_INVALID if it has no method that the simulation calls. */
   check(...checkers: Checker[]): this {
     const idle = checkers.find(({ event, packet, afterRun }) => !(event ?? packet ?? afterRun));
-    if (idle)
-      throw new HearsayError('ERR_ARGUMENT_INVALID', `checker ${idle.name}: expected event(), packet() or afterRun()`);
+    if (idle) throw invalidArgument(`checker ${idle.name}: expected event(), packet() or afterRun()`);
     this.#checkers.push(...checkers);
     this.#eventCheckers.push(
       ...checkers.filter((checker): checker is Watching<'event'> => checker.event !== undefined),
@@ -375,7 +371,7 @@ export class Simulation {
    * `cores` on the returned object.
    */
   shareCpu(cores: number): CpuBudget {
-    if (!(cores > 0)) throw new HearsayError('ERR_ARGUMENT_INVALID', `cores: expected a number above 0, got ${cores}`);
+    if (!(cores > 0)) throw invalidArgument(`cores: expected a number above 0, got ${cores}`);
     const cpu = new SharedCpu(this.#timeline, cores);
     for (const node of this.nodes.values()) node.cpu = cpu;
     return cpu;
@@ -554,10 +550,7 @@ export class Simulation {
 function isTrue(condition: () => boolean): boolean {
   const answer: unknown = condition();
   if (!(answer instanceof Promise)) return Boolean(answer);
-  throw new HearsayError(
-    'ERR_ARGUMENT_INVALID',
-    'condition: expected a function that answers true or false, got one that answers a Promise',
-  );
+  throw invalidArgument('condition: expected a function that answers true or false, got one that answers a Promise');
 }
 
 function asLayerEvent({ type: kind, layer, from, payload, isBatch, ...fields }: FeatureEvent): ProtocolEvent {

@@ -2,11 +2,11 @@ import { describe, expect, it } from 'vitest';
 import { lan } from '../../../src/core/protocol/base/config.ts';
 import { fromHex } from '../../../src/core/util/bytes.ts';
 import { STATUS } from '../../../src/core/wire/constants.ts';
-import { decodeMessage, type Message } from '../../../src/core/wire/decode.ts';
 import { encodeIndirectPing } from '../../../src/core/wire/messages.ts';
 import { LONG } from '../../helpers/long.ts';
 import { pingBytes } from '../../helpers/messages.ts';
 import { formed, Group, type LinkRule, pair, single, type TestNode, text } from '../../helpers/pair.ts';
+import { decodeMessage, type Message } from '../wire/decode.ts';
 import { decodeCompound } from '../wire/decode-compound.ts';
 import { encodeMessage } from '../wire/encode.ts';
 

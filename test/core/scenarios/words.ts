@@ -1,12 +1,14 @@
 // Packets and stream messages as readable words. They must be neither compressed nor encrypted.
+
 import type { Address } from '../../../src/core/util/address.ts';
 import { textOf } from '../../../src/core/util/bytes.ts';
 import { MESSAGE, STATUS } from '../../../src/core/wire/constants.ts';
-import { decodeMessage, type Message, readNodeState } from '../../../src/core/wire/decode.ts';
+import { readNodeState } from '../../../src/core/wire/decode.ts';
 import { MsgpackReader } from '../../../src/core/wire/msgpack.ts';
 import { PacketEnvelope } from '../../../src/core/wire/packet.ts';
 import { parsePushPull } from '../../../src/core/wire/stream-body.ts';
 import { text } from '../../helpers/pair.ts';
+import { decodeMessage, type Message } from '../wire/decode.ts';
 import { envelopeOptions } from '../wire/envelope-options.ts';
 import { openPacket } from '../wire/open-packet.ts';
 

@@ -20,7 +20,6 @@ import { Prng } from '../../../src/core/util/prng.ts';
 import { addonEnvelope } from '../../../src/core/wire/addon-envelope.ts';
 import { EVIDENCE, EXT, MESSAGE, REPAIR_BIT } from '../../../src/core/wire/constants.ts';
 import { systemNonces } from '../../../src/core/wire/crypto.ts';
-import { decodeMessage } from '../../../src/core/wire/decode.ts';
 import { encodeDigests } from '../../../src/core/wire/digests.ts';
 import { Keyring } from '../../../src/core/wire/keyring.ts';
 import {
@@ -38,6 +37,7 @@ import { zones } from '../../../src/features/layers/zones/index.ts';
 import { LONG } from '../../helpers/long.ts';
 import { aliveBytes, deadBytes, suspectBytes, userBytes } from '../../helpers/messages.ts';
 import { compound } from '../kernels/packet-codec.fixtures.ts';
+import { decodeMessage } from '../wire/decode.ts';
 
 const LOCALHOST = Uint8Array.of(127, 0, 0, 1);
 const OUTSIDE = Uint8Array.of(127, 0, 0, 2);

@@ -1,6 +1,5 @@
 import { bytesOf, fromHex, toHex } from '../../../src/core/util/bytes.ts';
 import { MESSAGE } from '../../../src/core/wire/constants.ts';
-import type { Message } from '../../../src/core/wire/decode.ts';
 import {
   encodeAck,
   encodeAlive,
@@ -16,6 +15,7 @@ import {
   pingSource,
 } from '../../../src/core/wire/messages.ts';
 import { encodeRumor } from '../../../src/core/wire/rumor.ts';
+import type { Message } from './decode.ts';
 
 /**
  * Fields as in the vector files: names as in Go, texts as strings (or hex if they are not UTF-8), bytes as

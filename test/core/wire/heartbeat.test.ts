@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { bytesOf } from '../../../src/core/util/bytes.ts';
-import { decodeMessage } from '../../../src/core/wire/decode.ts';
 import { encodeHeartbeatPing, pingSource } from '../../../src/core/wire/messages.ts';
+import { decodeMessage } from './decode.ts';
 
 const BYTES_MAX = 72;
 

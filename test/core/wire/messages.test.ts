@@ -2,13 +2,7 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { bytesOf, concatBytes, fromHex, toHex } from '../../../src/core/util/bytes.ts';
 import { MESSAGE, REJECT } from '../../../src/core/wire/constants.ts';
-import {
-  decodeMessage,
-  type Message,
-  readNodeState,
-  readPushPullHeader,
-  readUserHeader,
-} from '../../../src/core/wire/decode.ts';
+import { readNodeState, readPushPullHeader, readUserHeader } from '../../../src/core/wire/decode.ts';
 import {
   compressHeaderBytes,
   encodeAlive,
@@ -21,6 +15,7 @@ import { MsgpackReader } from '../../../src/core/wire/msgpack.ts';
 import { encodeRumor, parseRumor, rumorPrefixBytes } from '../../../src/core/wire/rumor.ts';
 import { vectors } from '../../helpers/files.ts';
 import { LONG } from '../../helpers/long.ts';
+import { decodeMessage, type Message } from './decode.ts';
 import { asFields, bytesField, encoded, encodeMessage, encodePing, type Fields } from './encode.ts';
 import { mutatedFrom } from './mutated.ts';
 import type { AcceptCase, MessageCase } from './vector-types.ts';

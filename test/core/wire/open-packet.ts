@@ -1,8 +1,8 @@
 import { MESSAGE, NESTING_MAX, REJECT } from '../../../src/core/wire/constants.ts';
 import { crc32 } from '../../../src/core/wire/crc.ts';
-import { decodeMessage, type Message } from '../../../src/core/wire/decode.ts';
 import { lzwDecompress } from '../../../src/core/wire/lzw.ts';
 import type { PacketEnvelope } from '../../../src/core/wire/packet.ts';
+import { decodeMessage, type Message } from './decode.ts';
 import { decodeCompound } from './decode-compound.ts';
 
 /** The parts of a packet as objects, for tests. The codec kernel does the same in an arena. */

@@ -1,6 +1,6 @@
 import { bytesOf, concatBytes, fromHex, toHex } from '../../../src/core/util/bytes.ts';
 import { MESSAGE } from '../../../src/core/wire/constants.ts';
-import { decodeMessage, readNodeState, readUserHeader } from '../../../src/core/wire/decode.ts';
+import { readNodeState, readUserHeader } from '../../../src/core/wire/decode.ts';
 import {
   encodeNodeState,
   encodePushPullHeader,
@@ -9,6 +9,7 @@ import {
 } from '../../../src/core/wire/messages.ts';
 import { MsgpackReader } from '../../../src/core/wire/msgpack.ts';
 import { parsePushPull } from '../../../src/core/wire/stream-body.ts';
+import { decodeMessage } from './decode.ts';
 import { asFields, encoded, encodeMessage, type Fields, type HexValue } from './encode.ts';
 
 /** The description of one direction of a stream in the vector files. */

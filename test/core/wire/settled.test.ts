@@ -2,12 +2,12 @@
 // (docs/internals/wire.md). If one of them changes, clusters break during an upgrade. To add a new message:
 //
 //   RECORD=1 node_modules/.bin/vitest run test/core/wire/settled.test.ts
+
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import { bytesOf, fromHex, toHex } from '../../../src/core/util/bytes.ts';
 import { MESSAGE } from '../../../src/core/wire/constants.ts';
 import { writeDeath } from '../../../src/core/wire/death-list.ts';
-import { decodeMessage, type Message } from '../../../src/core/wire/decode.ts';
 import { encodeAlive, encodeNodeState } from '../../../src/core/wire/messages.ts';
 import { senderTag } from '../../../src/core/wire/sender-tag.ts';
 import { decodeSync, SYNC_PART } from '../../../src/core/wire/sync-message.ts';
@@ -28,6 +28,7 @@ import { ENVELOPE, encodeEnvelope, parseEnvelope } from '../../../src/features/l
 import { DIRECTORY } from '../../../src/features/maps/replication/peers/map-directory.ts';
 import { Replicator } from '../../../src/features/maps/replicator.ts';
 import { deadBytes } from '../../helpers/messages.ts';
+import { decodeMessage, type Message } from './decode.ts';
 import { encoded, encodeMessage } from './encode.ts';
 import { EMPTY_PARTS, encodeSync } from './sync-messages.ts';
 

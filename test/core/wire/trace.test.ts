@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest';
 import { fromHex, toHex } from '../../../src/core/util/bytes.ts';
 import { encodeCompound } from '../../../src/core/wire/compound.ts';
-import type { Message } from '../../../src/core/wire/decode.ts';
 import { PacketEnvelope } from '../../../src/core/wire/packet.ts';
 import { StreamEnvelope } from '../../../src/core/wire/stream.ts';
 import { vectors } from '../../helpers/files.ts';
+import type { Message } from './decode.ts';
 import { asFields, encoded, encodeMessage, type Fields } from './encode.ts';
 import { envelopeOptions } from './envelope-options.ts';
 import { openPacket } from './open-packet.ts';

@@ -207,10 +207,7 @@ function headersArgument(headers: unknown): Uint8Array | undefined {
 
 function keyArgument(key: unknown): string {
   if (typeof key === 'string' && key.length <= KEY_LENGTH_MAX) return key;
-  throw new HearsayError(
-    'ERR_ARGUMENT_INVALID',
-    invalidValue('key', key, `a text of at most ${KEY_LENGTH_MAX} characters`),
-  );
+  throw invalidArgument(invalidValue('key', key, `a text of at most ${KEY_LENGTH_MAX} characters`));
 }
 
 function running(group: Group): Group {

@@ -2,6 +2,7 @@ import { EventEmitter } from 'node:events';
 import { readFile } from 'node:fs/promises';
 import { bytesEqual } from '../../../core/util/bytes.ts';
 import type { Clock } from '../../../core/util/clock.ts';
+import { invalidArgument } from '../../../core/util/error-helpers.ts';
 import { HearsayError } from '../../../core/util/errors.ts';
 import { EventBuffer } from '../../../core/util/event-buffer.ts';
 import { AS_IS, NUMBER, readOptions } from '../../../core/util/options.ts';
@@ -238,10 +239,7 @@ export class ClusterMap extends EventEmitter<ClusterMapEvents> {
     } = readOptions('map.subscribe()', options, forms);
     const prefix = String(given);
     if (!Number.isInteger(capacity) || capacity < 1) {
-      throw new HearsayError(
-        'ERR_ARGUMENT_INVALID',
-        `capacity: expected a whole number from 1 up, got ${String(capacity)}`,
-      );
+      throw invalidArgument(`capacity: expected a whole number from 1 up, got ${String(capacity)}`);
     }
     const close = (): void => buffer.close();
     const buffer = new EventBuffer<MapChange>(

@@ -56,8 +56,7 @@ export class ClusterMaps {
     const known = this.#maps.get(name);
     if (known) {
       if (options !== undefined) {
-        throw new HearsayError(
-          'ERR_ARGUMENT_INVALID',
+        throw invalidArgument(
           `map: ${JSON.stringify(name)} is open already; give options only the first time, or close() it before`,
         );
       }

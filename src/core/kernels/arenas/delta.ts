@@ -13,14 +13,12 @@ export interface DeltaArenaOptions {
    * Size of a block's dictionary, which lets later rows refer to earlier strings. Must be a power of two. Default 1024.
    */
   readonly dictionaryCapacity?: number;
-  readonly shared?: boolean;
 }
 
+type Sizes = Required<DeltaArenaOptions>;
+
 /** Offsets of the sections. */
-export interface DeltaSections {
-  readonly capacity: number;
-  readonly blockBytes: number;
-  readonly dictionaryCapacity: number;
+export interface DeltaSections extends Sizes {
   readonly slotsOffset: number;
   readonly outOffset: number;
   readonly columnsOffset: number;
@@ -63,7 +61,7 @@ export function createDeltaArena(options: DeltaArenaOptions): Arena {
   checkCount('capacity', capacity, 1, ROWS_MAX);
   checkCount('blockBytes', blockBytes, 64, DELTA_BLOCK_BYTES_MAX);
   checkCount('dictionaryCapacity', isPowerOfTwo(dictionaryCapacity) ? dictionaryCapacity : 0, 1, DICTIONARY_MAX);
-  const arena = allocateArena(sectionsOf(capacity, blockBytes, dictionaryCapacity).end, options.shared ?? false);
+  const arena = allocateArena(sectionsOf(capacity, blockBytes, dictionaryCapacity).end, false);
   writeArenaHeader(arena, KERNEL_ID.delta, capacity);
   const u32 = new Uint32Array(arena, 0, DELTA.slotsOffset / 4);
   u32[DELTA.blockBytes / 4] = blockBytes;
@@ -95,11 +93,6 @@ export function deltaSections(arena: Arena): DeltaSections {
  * Delta kernel keeps no state between calls.
  */
 export function grownDeltaArena(old: Arena, options: { readonly capacity: number }): Arena {
-  const { capacity, blockBytes, dictionaryCapacity } = deltaSections(old);
-  return createDeltaArena({
-    capacity: Math.max(capacity, options.capacity),
-    blockBytes,
-    dictionaryCapacity,
-    shared: old instanceof SharedArrayBuffer,
-  });
+  const sizes = deltaSections(old);
+  return createDeltaArena({ ...sizes, capacity: Math.max(sizes.capacity, options.capacity) });
 }

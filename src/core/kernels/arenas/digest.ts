@@ -12,16 +12,12 @@ export interface DigestArenaOptions {
   readonly rangeCapacity?: number;
   /** Maximum number of names that peel() can find or match() can look for. Default 8192. */
   readonly nameCapacity?: number;
-  readonly shared?: boolean;
 }
 
+type Sizes = Required<DigestArenaOptions> & { readonly lookupSize: number };
+
 /** Offsets of the sections. */
-export interface DigestSections {
-  readonly capacity: number;
-  readonly cellCapacity: number;
-  readonly rangeCapacity: number;
-  readonly nameCapacity: number;
-  readonly lookupSize: number;
+export interface DigestSections extends Sizes {
   readonly itemsOffset: number;
   readonly rangesOffset: number;
   readonly ownCellsOffset: number;
@@ -37,13 +33,8 @@ const ROWS_MAX = 1 << 21;
 const CELLS_MAX = 1 << 20;
 const LOOKUP_BYTES = 8;
 
-function sectionsOf(
-  capacity: number,
-  cellCapacity: number,
-  rangeCapacity: number,
-  nameCapacity: number,
-  lookupSize: number,
-): DigestSections {
+function sectionsOf(sizes: Sizes): DigestSections {
+  const { capacity, cellCapacity, rangeCapacity, nameCapacity, lookupSize } = sizes;
   const itemsOffset = DIGEST.itemsOffset;
   const rangesOffset = itemsOffset + capacity * DIGEST_ITEM.stride;
   const ownCellsOffset = rangesOffset + rangeCapacity * 8;
@@ -52,11 +43,7 @@ function sectionsOf(
   const slotsOffset = namesOffset + align8(nameCapacity * 4);
   const lookupOffset = slotsOffset + align8(capacity * 4);
   return {
-    capacity,
-    cellCapacity,
-    rangeCapacity,
-    nameCapacity,
-    lookupSize,
+    ...sizes,
     itemsOffset,
     rangesOffset,
     ownCellsOffset,
@@ -77,8 +64,8 @@ export function createDigestArena(options: DigestArenaOptions): Arena {
   checkCount('nameCapacity', nameCapacity, 1, CELLS_MAX);
   let lookupSize = 2;
   while (lookupSize < 2 * nameCapacity) lookupSize *= 2;
-  const { end } = sectionsOf(capacity, cellCapacity, rangeCapacity, nameCapacity, lookupSize);
-  const arena = allocateArena(end, options.shared ?? false);
+  const { end } = sectionsOf({ capacity, cellCapacity, rangeCapacity, nameCapacity, lookupSize });
+  const arena = allocateArena(end, false);
   writeArenaHeader(arena, KERNEL_ID.digest, capacity);
   const u32 = new Uint32Array(arena, 0, DIGEST.itemsOffset / 4);
   u32[DIGEST.cellCapacity / 4] = cellCapacity;
@@ -97,20 +84,16 @@ export function digestSections(arena: Arena): DigestSections {
   const lookupSize = word(DIGEST.lookupSize);
   const capacity = word(HEADER.capacity);
   const nameCapacity = word(DIGEST.nameCapacity);
+  const cellCapacity = word(DIGEST.cellCapacity);
+  const rangeCapacity = word(DIGEST.rangeCapacity);
   const isSane =
     lookupSize >= 2 &&
     (lookupSize & (lookupSize - 1)) === 0 &&
     lookupSize >= 2 * nameCapacity &&
     capacity <= ROWS_MAX &&
     nameCapacity <= CELLS_MAX &&
-    word(DIGEST.cellCapacity) <= CELLS_MAX;
-  const sections = sectionsOf(
-    capacity,
-    word(DIGEST.cellCapacity),
-    word(DIGEST.rangeCapacity),
-    nameCapacity,
-    lookupSize,
-  );
+    cellCapacity <= CELLS_MAX;
+  const sections = sectionsOf({ capacity, cellCapacity, rangeCapacity, nameCapacity, lookupSize });
   checkArenaEnd(arena, isSane ? sections.end : Number.POSITIVE_INFINITY, 'digest');
   return sections;
 }
@@ -120,12 +103,6 @@ export function digestSections(arena: Arena): DigestSections {
  * between calls.
  */
 export function grownDigestArena(old: Arena, options: { readonly capacity: number }): Arena {
-  const { capacity, cellCapacity, rangeCapacity, nameCapacity } = digestSections(old);
-  return createDigestArena({
-    capacity: Math.max(capacity, options.capacity),
-    cellCapacity,
-    rangeCapacity,
-    nameCapacity,
-    shared: old instanceof SharedArrayBuffer,
-  });
+  const sizes = digestSections(old);
+  return createDigestArena({ ...sizes, capacity: Math.max(sizes.capacity, options.capacity) });
 }

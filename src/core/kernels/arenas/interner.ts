@@ -15,14 +15,6 @@ export interface InternerArenaOptions {
   readonly shared?: boolean;
 }
 
-export interface GrownInternerArenaOptions {
-  /** The new maximum number of strings. Default: unchanged. */
-  readonly capacity?: number;
-  /** The new heap size, bytes. Default: unchanged. */
-  readonly heapBytes?: number;
-  readonly shared?: boolean;
-}
-
 /** Absolute byte offsets of the sections. */
 export interface InternerSections {
   readonly capacity: number;
@@ -116,7 +108,7 @@ function blockBytes(length: number): number {
  * The new heap is compacted, so it has no free blocks. Otherwise a member could fill our memory by growing its metadata
  * step by step: each step leaves a free block of a size that is not needed again.
  */
-export function grownInternerArena(old: Arena, options: GrownInternerArenaOptions): Arena {
+export function grownInternerArena(old: Arena, options: { capacity?: number; heapBytes?: number }): Arena {
   const from = internerSections(old);
   const capacity = options.capacity ?? from.capacity;
   const heapBytes = options.heapBytes ?? from.heapBytes;
@@ -128,7 +120,7 @@ export function grownInternerArena(old: Arena, options: GrownInternerArenaOption
     capacity,
     heapBytes,
     hashSeed: oldU32[INTERNER.hashSeed / 4] as number,
-    shared: options.shared ?? old instanceof SharedArrayBuffer,
+    shared: old instanceof SharedArrayBuffer,
   });
   const to = internerSections(arena);
   const u8 = new Uint8Array(arena);

@@ -28,14 +28,7 @@ export interface MemberTableArenaOptions {
   readonly shared?: boolean;
 }
 
-/** The sizes of a grown table. Every field defaults to its old value. */
-export interface GrownMemberTableArenaOptions {
-  readonly capacity?: number;
-  readonly nameCapacity?: number;
-  readonly outCapacity?: number;
-  readonly pickCapacity?: number;
-  readonly shared?: boolean;
-}
+export type MemberTableSizes = Pick<MemberTableSections, 'capacity' | 'nameCapacity' | 'outCapacity' | 'pickCapacity'>;
 
 /**
  * The capacities of the table's sections, and their byte offsets in the arena. `nameCapacity` is the length of the
@@ -58,29 +51,14 @@ export interface MemberTableSections {
 const CAPACITY_MAX = 1 << 21;
 const LENGTH_MAX = 1 << 24;
 
-function layOut(
-  capacity: number,
-  nameCapacity: number,
-  outCapacity: number,
-  pickCapacity: number,
-): MemberTableSections {
-  const picksOffset = TABLE.outOffset + outCapacity * CHANGE.stride;
-  const rowsOffset = picksOffset + align8(pickCapacity * 4);
-  const orderOffset = rowsOffset + capacity * ROW.stride;
-  const slotOfOffset = orderOffset + align8(capacity * 4);
-  const end = slotOfOffset + align8(nameCapacity * 4);
-  return {
-    capacity,
-    nameCapacity,
-    outCapacity,
-    pickCapacity,
-    outOffset: TABLE.outOffset,
-    picksOffset,
-    rowsOffset,
-    orderOffset,
-    slotOfOffset,
-    end,
-  };
+function layOut(sizes: MemberTableSizes): MemberTableSections {
+  const { outOffset } = TABLE;
+  const picksOffset = outOffset + sizes.outCapacity * CHANGE.stride;
+  const rowsOffset = picksOffset + align8(sizes.pickCapacity * 4);
+  const orderOffset = rowsOffset + sizes.capacity * ROW.stride;
+  const slotOfOffset = orderOffset + align8(sizes.capacity * 4);
+  const end = slotOfOffset + align8(sizes.nameCapacity * 4);
+  return { ...sizes, outOffset, picksOffset, rowsOffset, orderOffset, slotOfOffset, end };
 }
 
 /** Reads the sections from the header. Throws ERR_ARENA_INVALID when they do not fit into the arena. */
@@ -89,12 +67,12 @@ export function memberTableSections(arena: Arena): MemberTableSections {
   checkArenaEnd(arena, TABLE.outOffset, 'member table');
   const u32 = new Uint32Array(arena, 0, TABLE.outOffset / 4);
   const word = (offset: number): number => u32[offset / 4] as number;
-  const sections = layOut(
-    word(HEADER.capacity),
-    word(TABLE.nameCapacity),
-    word(TABLE.outCapacity),
-    word(TABLE.pickCapacity),
-  );
+  const sections = layOut({
+    capacity: word(HEADER.capacity),
+    nameCapacity: word(TABLE.nameCapacity),
+    outCapacity: word(TABLE.outCapacity),
+    pickCapacity: word(TABLE.pickCapacity),
+  });
   const isSane =
     sections.capacity <= CAPACITY_MAX &&
     Math.max(sections.nameCapacity, sections.outCapacity, sections.pickCapacity) <= LENGTH_MAX + 1;
@@ -111,7 +89,12 @@ export function createMemberTableArena(options: MemberTableArenaOptions): Arena 
   checkCount('outCapacity', outCapacity, 1, LENGTH_MAX);
   checkCount('pickCapacity', pickCapacity, 1, LENGTH_MAX);
   checkCount('defaultPort', options.defaultPort ?? 0, 0, 65535);
-  const sections = layOut(options.capacity, options.nameCapacity + 1, outCapacity, pickCapacity);
+  const sections = layOut({
+    capacity: options.capacity,
+    nameCapacity: options.nameCapacity + 1,
+    outCapacity,
+    pickCapacity,
+  });
   const arena = allocateArena(sections.end, options.shared ?? false);
   writeArenaHeader(arena, KERNEL_ID.memberTable, options.capacity);
   const u32 = new Uint32Array(arena, 0, TABLE.outOffset / 4);
@@ -128,7 +111,7 @@ export function createMemberTableArena(options: MemberTableArenaOptions): Arena 
  * Copies the table into a larger arena. Members keep their slots and generations, and the list of changes and the PRNG
  * state are preserved.
  */
-export function grownMemberTableArena(old: Arena, options: GrownMemberTableArenaOptions): Arena {
+export function grownMemberTableArena(old: Arena, options: Partial<MemberTableSizes>): Arena {
   const from = memberTableSections(old);
   const capacity = options.capacity ?? from.capacity;
   const nameCapacity = options.nameCapacity ?? from.nameCapacity - 1;
@@ -138,8 +121,8 @@ export function grownMemberTableArena(old: Arena, options: GrownMemberTableArena
   checkCount('nameCapacity', nameCapacity, from.nameCapacity - 1, LENGTH_MAX);
   checkCount('outCapacity', outCapacity, from.outCapacity, LENGTH_MAX);
   checkCount('pickCapacity', pickCapacity, from.pickCapacity, LENGTH_MAX);
-  const to = layOut(capacity, nameCapacity + 1, outCapacity, pickCapacity);
-  const arena = allocateArena(to.end, options.shared ?? old instanceof SharedArrayBuffer);
+  const to = layOut({ capacity, nameCapacity: nameCapacity + 1, outCapacity, pickCapacity });
+  const arena = allocateArena(to.end, old instanceof SharedArrayBuffer);
   const source = new Uint8Array(old);
   const target = new Uint8Array(arena);
   target.set(source.subarray(0, TABLE.outOffset));

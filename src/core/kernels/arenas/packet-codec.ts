@@ -16,16 +16,14 @@ export interface PacketCodecOptions {
   readonly shared?: boolean;
 }
 
+type Sizes = Omit<PacketCodecOptions, 'shared'>;
+
 /** Absolute offsets of the sections. */
-export interface PacketCodecSections {
-  readonly packetCapacity: number;
-  readonly recordCapacity: number;
+export interface PacketCodecSections extends Sizes {
   readonly packetsOffset: number;
   readonly recordsOffset: number;
   readonly inboxOffset: number;
-  readonly inboxBytes: number;
   readonly scratchOffset: number;
-  readonly scratchBytes: number;
   readonly byteLength: number;
 }
 
@@ -42,29 +40,13 @@ const STATE_CODEC_BYTES_MAX = 4 * 1024 * 1024;
 /** Offsets are u32, and relative offsets are returned as i32. So an arena must stay below 2 GiB. */
 const ARENA_BYTES_MAX = 0x7fffffff;
 
-function sectionsOf(
-  packetCapacity: number,
-  recordCapacity: number,
-  inboxBytes: number,
-  scratchBytes: number,
-): PacketCodecSections {
-  const packetsOffset = CODEC.packetsOffset;
-  // Do not use align8 here: sizes from a damaged header can exceed 31 bits.
-  const recordsOffset = packetsOffset + packetCapacity * PACKET.stride;
-  const inboxOffset = recordsOffset + recordCapacity * RECORD.stride;
-  const scratchOffset = Math.ceil((inboxOffset + inboxBytes) / 8) * 8;
-  const byteLength = Math.ceil((scratchOffset + scratchBytes) / 8) * 8;
-  return {
-    packetCapacity,
-    recordCapacity,
-    packetsOffset,
-    recordsOffset,
-    inboxOffset,
-    inboxBytes,
-    scratchOffset,
-    scratchBytes,
-    byteLength,
-  };
+function sectionsOf(sizes: Sizes): PacketCodecSections {
+  const { packetsOffset } = CODEC;
+  const recordsOffset = packetsOffset + sizes.packetCapacity * PACKET.stride;
+  const inboxOffset = recordsOffset + sizes.recordCapacity * RECORD.stride;
+  const scratchOffset = Math.ceil((inboxOffset + sizes.inboxBytes) / 8) * 8;
+  const byteLength = Math.ceil((scratchOffset + sizes.scratchBytes) / 8) * 8;
+  return { ...sizes, packetsOffset, recordsOffset, inboxOffset, scratchOffset, byteLength };
 }
 
 /**
@@ -76,7 +58,7 @@ export function createPacketCodecArena(options: PacketCodecOptions): Arena {
   checkCount('recordCapacity', recordCapacity, 0, ARENA_BYTES_MAX);
   checkCount('inboxBytes', inboxBytes, 0, ARENA_BYTES_MAX);
   checkCount('scratchBytes', scratchBytes, 0, ARENA_BYTES_MAX);
-  const { byteLength } = sectionsOf(packetCapacity, recordCapacity, inboxBytes, scratchBytes);
+  const { byteLength } = sectionsOf(options);
   checkCount('bytes of the packet codec arena', byteLength, 0, ARENA_BYTES_MAX);
   const arena = allocateArena(byteLength, options.shared === true);
   writeArenaHeader(arena, KERNEL_ID.packetCodec, packetCapacity);
@@ -93,12 +75,12 @@ export function packetCodecSections(arena: Arena): PacketCodecSections {
   checkArenaEnd(arena, CODEC.packetsOffset, 'packet codec');
   const u32 = new Uint32Array(arena, 0, CODEC.packetsOffset >>> 2);
   const word = (offset: number): number => u32[offset >>> 2] as number;
-  const sections = sectionsOf(
-    word(HEADER.capacity),
-    word(CODEC.recordCapacity),
-    word(CODEC.inboxBytes),
-    word(CODEC.scratchBytes),
-  );
+  const sections = sectionsOf({
+    packetCapacity: word(HEADER.capacity),
+    recordCapacity: word(CODEC.recordCapacity),
+    inboxBytes: word(CODEC.inboxBytes),
+    scratchBytes: word(CODEC.scratchBytes),
+  });
   checkArenaEnd(arena, sections.byteLength, 'packet codec');
   return sections;
 }

@@ -12,16 +12,10 @@ import { secondHash, stateHash } from './state-hash.ts';
  *
  * The rows are written once and then copied, so ten thousand tables of ten thousand rows take seconds.
  */
-export function preloadMembers(all: readonly EngineKernels[]): void {
-  const groups = new Map<Interner, EngineKernels[]>();
-  for (const kernels of all) groups.set(kernels.names, [...(groups.get(kernels.names) ?? []), kernels]);
-  if (groups.size !== 1) throw new Error('hearsay: preloadMembers() works on tables that share their interners');
-  for (const group of groups.values()) preloadGroup(group);
-}
-
-function preloadGroup(group: readonly EngineKernels[]): void {
+export function preloadMembers(group: readonly EngineKernels[]): void {
   const first = group[0];
-  if (first === undefined) return;
+  if (first === undefined || group.some(({ names }) => names !== first.names))
+    throw new Error('hearsay: preloadMembers() works on tables that share their interners');
   const { names, profiles } = first;
   const count = group.length;
   const rows = new Uint8Array(count * ROW.stride);

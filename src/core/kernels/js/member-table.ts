@@ -1,5 +1,5 @@
 import type { Address } from '../../util/address.ts';
-import { HearsayError } from '../../util/errors.ts';
+import { invalidArgument } from '../../util/error-helpers.ts';
 import { ringPosition } from '../../util/ring.ts';
 import {
   EXT,
@@ -94,10 +94,7 @@ export class JsMemberTable extends WithSections<MemberTableSections> implements 
 
   merge(nowMs: number, codec: PacketCodec, first: number, count: number, flags: number): number {
     if (first + count > codec.recordCapacity) {
-      throw new HearsayError(
-        'ERR_ARGUMENT_INVALID',
-        `first + count: expected at most ${codec.recordCapacity} records, got ${first + count}`,
-      );
+      throw invalidArgument(`first + count: expected at most ${codec.recordCapacity} records, got ${first + count}`);
     }
     const rows = this.#rows;
     const began = rows.begin();

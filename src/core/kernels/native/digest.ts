@@ -4,12 +4,8 @@ import type { Arena, Digest, MemberTable } from '../contract.ts';
 import { type MemberTableHandle, NativeMemberTable } from './member-table.ts';
 import { type KernelHandle, NativeKernel } from './native-kernel.ts';
 
-interface DigestHandle extends KernelHandle {
+interface DigestHandle extends KernelHandle, Pick<Digest, 'rangeSums' | 'sketch' | 'peel' | 'match'> {
   hashTable(table: MemberTableHandle, rowsMax: number): number;
-  rangeSums(bits: number): number;
-  sketch(cells: number, out: Uint8Array, at: number): number;
-  peel(cells: number, source: Uint8Array, at: number): number;
-  match(count: number): number;
 }
 
 /** The digest in C++: native/kernels/digest.hpp. */

@@ -1,16 +1,10 @@
 import { type InternerSections, internerSections } from '../arenas/interner.ts';
 import type { Arena, Interner } from '../contract.ts';
 import { JsInterner } from '../js/interner.ts';
-import { INTERNER_ENTRY } from '../layout.ts';
 import { type KernelHandle, NativeKernel } from './native-kernel.ts';
 
 /** The addon's object in a NativeInterner, for other native kernels. */
-export interface InternerHandle extends KernelHandle {
-  intern(bytes: Uint8Array): number;
-  lookup(bytes: Uint8Array): number;
-  retain(id: number): void;
-  release(id: number): void;
-}
+export type InternerHandle = KernelHandle & Pick<Interner, 'intern' | 'retain' | 'release'>;
 
 /** The interner in C++: native/kernels/interner.hpp. */
 export class NativeInterner extends NativeKernel<InternerHandle, InternerSections> implements Interner {
@@ -56,10 +50,6 @@ export class NativeInterner extends NativeKernel<InternerHandle, InternerSection
 
   /** Reads the arena directly, without a call into C++. */
   bytes(id: number): Uint8Array {
-    const { capacity, entriesOffset, heapOffset } = this;
-    if (!(id >= 1 && id <= capacity)) return this.u8.subarray(0, 0);
-    const entry = (entriesOffset + (id - 1) * INTERNER_ENTRY.stride) >>> 2;
-    const offset = heapOffset + (this.u32[entry + (INTERNER_ENTRY.offset >>> 2)] as number);
-    return this.u8.subarray(offset, offset + (this.u32[entry + (INTERNER_ENTRY.length >>> 2)] as number));
+    return this.twin.bytes(id);
   }
 }

@@ -3,13 +3,8 @@ import { type PacketCodecSections, packetCodecSections } from '../arenas/packet-
 import type { Arena, PacketCodec } from '../contract.ts';
 import { type KernelHandle, NativeKernel } from './native-kernel.ts';
 
-interface PacketCodecHandle extends KernelHandle {
-  index(count: number, first: number): number;
-  indexState(from: number, nodes: number): number;
-  skipStructs(source: Uint8Array, count: number, bytesMax: number): number;
-  decompress(source: Uint8Array, out: Uint8Array): number;
-  compress(source: Uint8Array, out: Uint8Array): number;
-}
+type PacketCodecHandle = KernelHandle &
+  Pick<PacketCodec, 'index' | 'indexState' | 'skipStructs' | 'decompress' | 'compress'>;
 
 /** The packet codec in C++: native/kernels/packet_codec.hpp. */
 export class NativePacketCodec extends NativeKernel<PacketCodecHandle, PacketCodecSections> implements PacketCodec {

@@ -22,272 +22,202 @@ export interface ZoneBytes {
 
 /**
  * What the engine did, and what it dropped for which reason. All counters start at its creation. The engine
- * writes to this plain object: copy it to keep the present values.
+ * writes to this object: copy it to keep the present values.
  */
-export interface EngineStats {
-  /** Datagrams received. */
-  packetsReceived: number;
-  /** Bytes of the datagrams received. */
-  bytesReceived: number;
-  /** Datagrams sent. */
-  packetsSent: number;
-  /** Bytes of the datagrams sent. */
-  bytesSent: number;
+export interface EngineStats extends EngineCounters {
   /**
    * Dropped datagrams and stream bodies, counted by the name of the reason (see REJECT). The exception is `collision`,
    * which counts individual records within messages.
    */
   readonly rejected: Record<string, number>;
+  /** Events about members, this node included, by the name of the event. */
+  readonly memberEvents: Record<MemberEventName, number>;
+  /** Round-trip times of directly answered probes: a counter per bucket of ROUND_TRIP_BOUNDS_MS, and their sum. */
+  readonly roundTrips: { readonly counts: number[]; sumMs: number };
+  /** Bytes sent to and received from each other zone, by the zone's name. */
+  readonly zoneBytes: Record<string, ZoneBytes>;
+}
+
+export class EngineCounters {
+  /** Datagrams received. */
+  packetsReceived = 0;
+  /** Bytes of the datagrams received. */
+  bytesReceived = 0;
+  /** Datagrams sent. */
+  packetsSent = 0;
+  /** Bytes of the datagrams sent. */
+  bytesSent = 0;
   /**
    * Parts that were skipped while the rest of their message was used: compound parts of an unknown type, and push/pull
    * entries with a field outside its limits.
    */
-  skippedParts: number;
-  /** Events about members, this node included, by the name of the event. */
-  readonly memberEvents: Record<MemberEventName, number>;
+  skippedParts = 0;
 
   /** Probes started. */
-  probesSent: number;
+  probesSent = 0;
   /** Probes that were answered. */
-  probesAcked: number;
+  probesAcked = 0;
   /** Probes that were answered late, or only after other members were asked. */
-  probesAckedIndirectly: number;
+  probesAckedIndirectly = 0;
   /** Probes that were answered only over a stream: packets are probably blocked. */
-  probesAckedByStream: number;
+  probesAckedByStream = 0;
   /** Probes that ended in an accusation of the member. */
-  probesFailed: number;
-  /** Round-trip times of directly answered probes: a counter per bucket of ROUND_TRIP_BOUNDS_MS, and their sum. */
-  readonly roundTrips: { readonly counts: number[]; sumMs: number };
+  probesFailed = 0;
   /** Probes whose target left or died while the probe ran. They count as neither successful nor failed. */
-  probesMoot: number;
+  probesMoot = 0;
   /** Unanswered probes for which this node blamed itself instead of suspecting the target (protocol §24.2). */
-  probesDoubted: number;
+  probesDoubted = 0;
   /**
    * Protocol periods in which most unverified members (see UnverifiedMembers) did not answer. That suggests that
    * somebody announces spoofed members.
    */
-  waryPeriods: number;
+  waryPeriods = 0;
   /** Periodic work that was skipped because timers were late. */
-  ticksShed: number;
+  ticksShed = 0;
   /**
    * Times that this node postponed a suspicion or a dead declaration of an unresponsive member, for example because a
    * late timer showed that this process itself had been paused (protocol §12.3).
    */
-  verdictsDeferred: number;
+  verdictsDeferred = 0;
   /** Nacks from members that probed for this node and got no ack. */
-  nacksReceived: number;
+  nacksReceived = 0;
   /** Nacks sent: this node probed a target on behalf of another member, and got no ack. */
-  nacksSent: number;
+  nacksSent = 0;
   /** Requests from other members for an indirect probe. */
-  relaysAsked: number;
+  relaysAsked = 0;
   /** Refused requests to probe for others: too many were running, or the target is not a member. */
-  relaysRefused: number;
+  relaysRefused = 0;
   /** Acks of indirect probes that were forwarded to the member that asked. */
-  acksForwarded: number;
+  acksForwarded = 0;
   /**
    * Requests that we did not answer, because the datagram that carried them had used up its budget of answers
    * (ANSWERS_MAX packets, or ANSWER_RATIO times its own size).
    */
-  answersRefused: number;
+  answersRefused = 0;
   /**
    * Updates that were not passed on to other zones, because there were too many. Those zones get them through a state
    * exchange.
    */
-  zoneNewsHeld: number;
-  /** Bytes sent to and received from each other zone, by the zone's name. */
-  readonly zoneBytes: Record<string, ZoneBytes>;
+  zoneNewsHeld = 0;
   /**
    * Accusations that were ignored, because the accuser is not in the accused member's zone, or because too many
    * accusations were already waiting to be checked.
    */
-  accusationsRefused: number;
+  accusationsRefused = 0;
   /** Acks and nacks with a sequence number for which nobody waits. */
-  acksUnknown: number;
+  acksUnknown = 0;
   /** Pings that were addressed to another member's name, which means that the sender has an outdated address. */
-  pingsForOthers: number;
+  pingsForOthers = 0;
 
   /** Suspicion timers started, after this node's own probe or another member's accusation. */
-  suspicionsStarted: number;
+  suspicionsStarted = 0;
   /** Confirmations of a running suspicion by a further accuser. */
-  suspicionsConfirmed: number;
+  suspicionsConfirmed = 0;
   /** Suspicions that expired, so that this node declared the member dead. */
-  suspicionsExpired: number;
+  suspicionsExpired = 0;
   /** Accusations against this node that it refuted with a higher incarnation. */
-  refutations: number;
+  refutations = 0;
   /** Updates that claimed a member's name for another address. */
-  conflicts: number;
+  conflicts = 0;
   /** The `dead` events in which the member had crashed. In all other `dead` events it had fallen silent. */
-  membersCrashed: number;
+  membersCrashed = 0;
   /** Pings to failed members, to find those that are back. */
-  rejoinPings: number;
+  rejoinPings = 0;
   /** Accusations by other members that this node checked, by pinging the accused, before it applied them. */
-  accusationsChecked: number;
+  accusationsChecked = 0;
   /** Those among `accusationsChecked` in which the accused member answered. */
-  accusationsAnswered: number;
+  accusationsAnswered = 0;
   /** Repair attempts, by packet or by state exchange, with a ring neighbour whose member list differed from ours. */
-  repairs: number;
+  repairs = 0;
   /** Dead or left members that were removed from the member table. */
-  membersReaped: number;
+  membersReaped = 0;
   /** Alive records that the alive filter has refused. */
-  refusedByAliveFilter: number;
+  refusedByAliveFilter = 0;
   /** Packets, streams and members from outside `allowedCidrs`. */
-  refusedByCidr: number;
+  refusedByCidr = 0;
   /** Membership updates that were refused because the table already held `membersMax` members. */
-  refusedByMembersMax: number;
+  refusedByMembersMax = 0;
   /** Newcomers that only an unknown sender had announced, and that did not answer our validation ping. */
-  newcomersRefused: number;
+  newcomersRefused = 0;
 
   /** Packets that were sent only to carry gossip. */
-  gossipPackets: number;
+  gossipPackets = 0;
   /** Entries added to the gossip queue. */
-  broadcastsQueued: number;
+  broadcastsQueued = 0;
   /** Broadcasts that were removed because the queue was full. */
-  broadcastsEvicted: number;
+  broadcastsEvicted = 0;
   /** Broadcasts that were replaced by a newer update about the same member. */
-  broadcastsInvalidated: number;
+  broadcastsInvalidated = 0;
   /** Transmissions of entries of the gossip queue. Each entry is sent several times. */
-  broadcastsTransmitted: number;
+  broadcastsTransmitted = 0;
   /** Broadcasts of programs that arrived, duplicates included. */
-  rumorsReceived: number;
+  rumorsReceived = 0;
   /** Those among `rumorsReceived` that this node had already seen. */
-  rumorsDuplicate: number;
+  rumorsDuplicate = 0;
   /** Probes of the successor on the ring. */
-  ringProbesSent: number;
+  ringProbesSent = 0;
   /** Ring probes that were answered. */
-  ringProbesAcked: number;
+  ringProbesAcked = 0;
   /** Ring probes that failed. */
-  ringProbesFailed: number;
+  ringProbesFailed = 0;
   /** Unanswered ring probes for which this node blamed itself instead of suspecting the target. */
-  ringProbesDoubted: number;
+  ringProbesDoubted = 0;
   /** Heartbeats sent to the predecessor on the ring. */
-  ringBeatsSent: number;
+  ringBeatsSent = 0;
   /** Heartbeats received from others. */
-  ringBeatsReceived: number;
+  ringBeatsReceived = 0;
   /** Packets with urgent updates, which did not wait for the next gossip tick. */
-  urgentPackets: number;
+  urgentPackets = 0;
   /** Messages delivered to layers. */
-  layerMessagesReceived: number;
+  layerMessagesReceived = 0;
   /** Messages for layers that were dropped, because the sender is not a member or they exceed the layer's limits. */
-  layerMessagesRefused: number;
+  layerMessagesRefused = 0;
   /** Messages for a layer that this node does not have. */
-  layerMessagesUnknown: number;
+  layerMessagesUnknown = 0;
   /** Answers that a layer tried to send, but that were dropped because they exceeded the layer's limits. */
-  layerAnswersRefused: number;
+  layerAnswersRefused = 0;
   /** Layers that were stopped because they threw or took too long. */
-  layersStopped: number;
+  layersStopped = 0;
   /** Messages for the program that were sent to this node. */
-  userMessagesReceived: number;
+  userMessagesReceived = 0;
 
   /** Push/pulls that this node opened, joins included. */
-  pushPullsStarted: number;
+  pushPullsStarted = 0;
   /** Push/pulls that were completed, whichever side opened them. */
-  pushPullsMerged: number;
+  pushPullsMerged = 0;
   /** Push/pulls that ended with an error. */
-  pushPullsFailed: number;
+  pushPullsFailed = 0;
   /** Push/pulls that failed the version check, or that the merge filter refused. */
-  pushPullsRefused: number;
+  pushPullsRefused = 0;
   /** Delta push-pulls that we opened. They are also counted as push/pulls. */
-  syncsStarted: number;
+  syncsStarted = 0;
   /** Delta push-pulls from others in which nothing differed. */
-  syncsEqual: number;
+  syncsEqual = 0;
   /** Delta push-pulls in which we sent all our rows, because most of them differed. */
-  syncsWhole: number;
+  syncsWhole = 0;
   /** Member rows sent in delta push-pulls. */
-  syncRowsSent: number;
+  syncRowsSent = 0;
   /** Member rows received in delta push-pulls. */
-  syncRowsReceived: number;
+  syncRowsReceived = 0;
   /** Bytes sent in delta push-pulls, before encryption and label. */
-  syncBytesSent: number;
+  syncBytesSent = 0;
   /** Bytes received in delta push-pulls, without encryption and label. */
-  syncBytesReceived: number;
+  syncBytesReceived = 0;
   /** Streams that were dropped: malformed, over a limit, or from a sender that is not allowed. */
-  streamsRejected: number;
+  streamsRejected = 0;
   /** Replies that arrived for an unknown stream exchange. */
-  streamRepliesUnknown: number;
+  streamRepliesUnknown = 0;
 }
 
 /** Statistics in which everything is zero. */
 export function createStats(): EngineStats {
-  return {
-    packetsReceived: 0,
-    bytesReceived: 0,
-    packetsSent: 0,
-    bytesSent: 0,
+  return Object.assign(new EngineCounters(), {
     rejected: Object.fromEntries(REJECT_NAMES.slice(1).map((name) => [name, 0])),
-    skippedParts: 0,
     memberEvents: Object.fromEntries(MEMBER_EVENTS.map((name) => [name, 0])) as EngineStats['memberEvents'],
-    probesSent: 0,
-    probesAcked: 0,
-    probesAckedIndirectly: 0,
-    probesAckedByStream: 0,
-    probesFailed: 0,
     roundTrips: { counts: new Array(ROUND_TRIP_BOUNDS_MS.length + 1).fill(0), sumMs: 0 },
-    probesMoot: 0,
-    probesDoubted: 0,
-    waryPeriods: 0,
-    ticksShed: 0,
-    verdictsDeferred: 0,
-    nacksReceived: 0,
-    nacksSent: 0,
-    relaysAsked: 0,
-    relaysRefused: 0,
-    acksForwarded: 0,
-    answersRefused: 0,
-    zoneNewsHeld: 0,
     // No prototype, because a zone may have a name such as "constructor".
     zoneBytes: Object.create(null),
-    accusationsRefused: 0,
-    acksUnknown: 0,
-    pingsForOthers: 0,
-    suspicionsStarted: 0,
-    suspicionsConfirmed: 0,
-    suspicionsExpired: 0,
-    refutations: 0,
-    conflicts: 0,
-    membersCrashed: 0,
-    rejoinPings: 0,
-    accusationsChecked: 0,
-    accusationsAnswered: 0,
-    repairs: 0,
-    membersReaped: 0,
-    refusedByAliveFilter: 0,
-    refusedByCidr: 0,
-    refusedByMembersMax: 0,
-    newcomersRefused: 0,
-    gossipPackets: 0,
-    broadcastsQueued: 0,
-    broadcastsEvicted: 0,
-    broadcastsInvalidated: 0,
-    broadcastsTransmitted: 0,
-    rumorsReceived: 0,
-    rumorsDuplicate: 0,
-    ringProbesSent: 0,
-    ringProbesAcked: 0,
-    ringProbesFailed: 0,
-    ringProbesDoubted: 0,
-    ringBeatsSent: 0,
-    ringBeatsReceived: 0,
-    urgentPackets: 0,
-    layerMessagesReceived: 0,
-    layerMessagesRefused: 0,
-    layerMessagesUnknown: 0,
-    layerAnswersRefused: 0,
-    layersStopped: 0,
-    userMessagesReceived: 0,
-    pushPullsStarted: 0,
-    pushPullsMerged: 0,
-    pushPullsFailed: 0,
-    pushPullsRefused: 0,
-    syncsStarted: 0,
-    syncsEqual: 0,
-    syncsWhole: 0,
-    syncRowsSent: 0,
-    syncRowsReceived: 0,
-    syncBytesSent: 0,
-    syncBytesReceived: 0,
-    streamsRejected: 0,
-    streamRepliesUnknown: 0,
-  };
+  });
 }
 
 /** Counts a probe that was answered directly after `ms`. */

@@ -1,6 +1,7 @@
 import { bytesOf } from '../../util/bytes.ts';
 import { ringPosition } from '../../util/ring.ts';
 import { RoundTrips } from '../../util/round-trips.ts';
+import { partitionPoint } from '../../util/search.ts';
 import { STATUS } from '../../wire/constants.ts';
 import { updateTicks } from '../base/math.ts';
 import type { LayerView, MemberRef, Places } from '../layer.ts';
@@ -67,14 +68,7 @@ export class LayerViews {
       },
       firstAt: (position) => {
         const { positions } = order();
-        let low = 0;
-        let high = positions.length;
-        while (low < high) {
-          const middle = (low + high) >>> 1;
-          if ((positions[middle] as number) < position) low = middle + 1;
-          else high = middle;
-        }
-        return low;
+        return partitionPoint(positions.length, (i) => (positions[i] as number) < position);
       },
       position: (index) => order().positions[index] as number,
       positionOf: (name) => {

@@ -1,8 +1,6 @@
 import type { Address } from '../../util/address.ts';
 import type { SlicedTask } from '../../util/sliced-task.ts';
 import { acceptsAllLinks } from '../../wire/capabilities.ts';
-import { MESSAGE } from '../../wire/constants.ts';
-import { decodeMessage } from '../../wire/decode.ts';
 import { fitsLink, packLayerFrame } from '../../wire/layer-frame.ts';
 import type { StreamEnvelope } from '../../wire/stream.ts';
 import type { PackJob } from '../../wire/stream-job.ts';
@@ -177,11 +175,4 @@ export class Streams {
     this.#context.timers.cancel(entry.token);
     entry.exchange.finish(nowMs, reply, error);
   }
-}
-
-/** The sequence number of an ack from a stream; undefined when the message is not an ack. */
-export function ackSeqNo(message: Uint8Array): number | undefined {
-  if (message[0] !== MESSAGE.ack) return undefined;
-  const decoded = decodeMessage(message);
-  return typeof decoded === 'object' && decoded.type === 'ack' ? decoded.seqNo : undefined;
 }

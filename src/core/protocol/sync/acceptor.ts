@@ -2,7 +2,7 @@ import type { Address } from '../../util/address.ts';
 import { bytesEqual, bytesOf, keepable } from '../../util/bytes.ts';
 import type { SlicedTask } from '../../util/sliced-task.ts';
 import { MESSAGE, REJECT } from '../../wire/constants.ts';
-import { decodeMessage, readUserHeader } from '../../wire/decode.ts';
+import { readPing, readUserHeader } from '../../wire/decode.ts';
 import { encodeAck } from '../../wire/messages.ts';
 import { MsgpackReader } from '../../wire/msgpack.ts';
 import { errorMessage } from '../../wire/stream.ts';
@@ -122,9 +122,9 @@ export class Acceptor {
   /** Answers a TCP ping. Peers send one when UDP pings fail, and to open a crash-watch connection (see CrashWatch). */
   #ping(message: Uint8Array, from: Address, local: Address | undefined): Uint8Array | undefined {
     const { self, stats } = this.#context;
-    const ping = decodeMessage(message);
-    if (typeof ping === 'number' || ping.type !== 'ping')
-      return this.#refuse(typeof ping === 'number' ? ping : REJECT.malformed);
+    const reader = new MsgpackReader(message, 1);
+    const ping = readPing(reader);
+    if (!reader.ok) return this.#refuse(reader.status);
     if (ping.node.length > 0 && !bytesEqual(ping.node, self.name)) {
       stats.pingsForOthers++;
       return undefined;

@@ -1,9 +1,5 @@
 import { BLOCK_SIZES, grownInternerArena, internerUsedBytes } from '../../kernels/arenas/interner.ts';
-import {
-  bumpArenaEpoch,
-  type GrownMemberTableArenaOptions,
-  grownMemberTableArena,
-} from '../../kernels/arenas/member-table.ts';
+import { bumpArenaEpoch, grownMemberTableArena, type MemberTableSizes } from '../../kernels/arenas/member-table.ts';
 import { type Arena, type EngineKernels, type Interner, NEED } from '../../kernels/contract.ts';
 import { BLOCK_BYTES_MAX, HEADER, INTERNER, TABLE } from '../../kernels/layout.ts';
 import { COPIED_BYTES_MAX } from '../../util/bytes.ts';
@@ -79,7 +75,7 @@ export function growTable({ config, kernels, unverified }: Context, need: number
 function moveTable(
   { table, names, profiles }: EngineKernels,
   before: { readonly names: Arena; readonly profiles: Arena },
-  sizes: GrownMemberTableArenaOptions,
+  sizes: Partial<MemberTableSizes>,
 ): void {
   if (table.arena instanceof SharedArrayBuffer) {
     if (names.arena === before.names) names.setArena(grownInternerArena(names.arena, {}));

@@ -1,4 +1,5 @@
 import { assert } from '../../../core/util/assert.ts';
+import { partitionPoint } from '../../../core/util/search.ts';
 
 /** A block is split when it has more keys than this. */
 const BLOCK_MAX = 512;
@@ -51,7 +52,7 @@ export class SortedKeys {
   }
 
   #blockOf(key: SlotKey): number {
-    return partitionPoint(this.#blocks, (block) => isBefore(block[block.length - 1] as SlotKey, key));
+    return partitionPoint(this.#blocks.length, (i) => isBefore(this.#blocks[i]?.at(-1) as SlotKey, key));
   }
 }
 
@@ -60,16 +61,5 @@ function isBefore(a: SlotKey, b: SlotKey): boolean {
 }
 
 function placeIn(block: readonly SlotKey[], key: SlotKey): number {
-  return partitionPoint(block, (other) => isBefore(other, key));
-}
-
-/** The number of leading items for which `isLow` holds. */
-function partitionPoint<T>(items: readonly T[], isLow: (item: T) => boolean): number {
-  let low = 0;
-  for (let high = items.length; low < high; ) {
-    const middle = (low + high) >>> 1;
-    if (isLow(items[middle] as T)) low = middle + 1;
-    else high = middle;
-  }
-  return low;
+  return partitionPoint(block.length, (i) => isBefore(block[i] as SlotKey, key));
 }

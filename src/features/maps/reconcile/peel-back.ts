@@ -34,8 +34,6 @@ interface Message {
 
 export interface PeelBackOptions extends ConversationOptions {
   readonly id: number;
-  /** Maximum number of records that one side sends before it gives up. Default: all. */
-  readonly entriesMax?: number;
 }
 
 /**
@@ -49,7 +47,6 @@ export class PeelBackConversation implements Conversation {
   readonly #store: ReconcileStore;
   readonly #id: number;
   readonly #exchangeState: ExchangeState;
-  readonly #entriesMax: number;
   #batchBytes = FIRST_BYTES;
   /**
    * Our cursor in the store's list of recent changes (RecentView), which we walk from newest to oldest. It is a stamp,
@@ -63,7 +60,6 @@ export class PeelBackConversation implements Conversation {
     this.#store = store;
     this.#id = options.id;
     this.#exchangeState = new ExchangeState(options);
-    this.#entriesMax = options.entriesMax ?? Number.POSITIVE_INFINITY;
     this.#before = (store.recent?.stamp ?? 0) + 1;
   }
 
@@ -120,8 +116,8 @@ export class PeelBackConversation implements Conversation {
       recent?.visitBefore(this.#before, (slot, stamp) => {
         const entry = this.#store.read(slot);
         const fits = entries === 0 || (entries < ENTRIES_MAX && body.length + entryBytesMax(entry) <= capacity);
-        isCut = !fits && this.stats.entriesSent + entries < this.#entriesMax;
-        if (!fits || this.stats.entriesSent + entries >= this.#entriesMax) return false;
+        isCut = !fits;
+        if (isCut) return false;
         writer.entry(entry);
         entries++;
         this.#before = stamp;

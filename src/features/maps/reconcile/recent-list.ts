@@ -1,3 +1,4 @@
+import { partitionPoint } from '../../../core/util/search.ts';
 import { PAGE_BITS, PAGE_MASK, pageSlots } from './pages.ts';
 
 const CAPACITY_MIN = 8;
@@ -58,14 +59,8 @@ export class RecentList {
 
   /** Calls `visit` with the slots whose stamp is below `before`, newest first, until it returns false. */
   visitBefore(before: number, visit: (slot: number, stamp: number) => boolean): void {
-    let low = 0;
-    let high = this.#end;
-    while (low < high) {
-      const middle = (low + high) >>> 1;
-      if ((this.#stamps[middle] as number) < before) low = middle + 1;
-      else high = middle;
-    }
-    for (let at = low - 1; at >= 0; at--) {
+    const end = partitionPoint(this.#end, (i) => (this.#stamps[i] as number) < before);
+    for (let at = end - 1; at >= 0; at--) {
       const slot = this.#slots[at] as number;
       const stamp = this.#stamps[at] as number;
       if (this.stampOf(slot) === stamp && !visit(slot, stamp)) return;

@@ -1,3 +1,5 @@
+import { partitionPoint } from '../../../core/util/search.ts';
+
 /** Maximum number of records per block. */
 const BLOCK_MAX = 256;
 /** Two neighbouring blocks are merged when together they have no more records than this. */
@@ -122,15 +124,7 @@ export class SequenceList {
 
   /** Index of the first block whose last sequence is >= `sequence`; the number of blocks when there is none. */
   #blockOf(sequence: number): number {
-    let low = 0;
-    let high = this.#blocks.length;
-    while (low < high) {
-      const middle = (low + high) >>> 1;
-      const block = this.#blocks[middle] as Block;
-      if ((block[block.length - 2] as number) < sequence) low = middle + 1;
-      else high = middle;
-    }
-    return low;
+    return partitionPoint(this.#blocks.length, (i) => (this.#blocks[i]?.at(-2) as number) < sequence);
   }
 
   #merge(index: number): boolean {
@@ -145,12 +139,5 @@ export class SequenceList {
 
 /** Binary search for the array index of the first sequence in `block` that is >= `sequence`. */
 function placeIn(block: Block, sequence: number): number {
-  let low = 0;
-  let high = block.length >>> 1;
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if ((block[2 * middle] as number) < sequence) low = middle + 1;
-    else high = middle;
-  }
-  return 2 * low;
+  return 2 * partitionPoint(block.length >>> 1, (i) => (block[2 * i] as number) < sequence);
 }

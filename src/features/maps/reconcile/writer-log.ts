@@ -1,3 +1,4 @@
+import { partitionPoint } from '../../../core/util/search.ts';
 import type { StateHash } from './hashes.ts';
 import type { RangeSum, WriterLogView, WriterVersion } from './port.ts';
 import { SequenceList } from './sequence-list.ts';
@@ -285,12 +286,5 @@ export class WriterLog implements WriterLogView {
 
 /** Index of the first run that does not end before `sequence`. */
 function runAt(ahead: readonly number[], sequence: number): number {
-  let low = 0;
-  let high = ahead.length >>> 1;
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if ((ahead[2 * middle + 1] as number) < sequence) low = middle + 1;
-    else high = middle;
-  }
-  return 2 * low;
+  return 2 * partitionPoint(ahead.length >>> 1, (i) => (ahead[2 * i + 1] as number) < sequence);
 }

@@ -1,35 +1,21 @@
 /** Statistics of the communication between this node's map and the others. */
-export interface ReplicaStats {
+export class ReplicaStats {
   /** Messages sent over UDP. */
-  packetsSent: number;
+  packetsSent = 0;
   /** Bytes of the messages sent over UDP. */
-  packetBytes: number;
+  packetBytes = 0;
   /** Messages sent over TCP. */
-  streamsSent: number;
+  streamsSent = 0;
   /** Bytes of the messages sent over TCP. */
-  streamBytes: number;
+  streamBytes = 0;
   /** Anti-entropy exchanges that this node opened. */
-  exchanges: number;
+  exchanges = 0;
   /** Those among `exchanges` that were interrupted. */
-  exchangesFailed: number;
+  exchangesFailed = 0;
   /** Applied records that came by gossip. */
-  entriesByRumor: number;
+  entriesByRumor = 0;
   /** Applied records that came through an anti-entropy exchange. */
-  entriesByExchange: number;
+  entriesByExchange = 0;
   /** Unreadable messages. */
-  messagesRefused: number;
-}
-
-export function newReplicaStats(): ReplicaStats {
-  return {
-    packetsSent: 0,
-    packetBytes: 0,
-    streamsSent: 0,
-    streamBytes: 0,
-    exchanges: 0,
-    exchangesFailed: 0,
-    entriesByRumor: 0,
-    entriesByExchange: 0,
-    messagesRefused: 0,
-  };
+  messagesRefused = 0;
 }

@@ -30,7 +30,7 @@ import { RecordRequests } from './push/record-requests.ts';
 import { readRumors } from './push/rumors.ts';
 import type { SendBudget } from './push/send-budget.ts';
 import { LAST_COPIES, Spreader, type SpreaderOptions } from './push/spreader.ts';
-import { newReplicaStats } from './replica-stats.ts';
+import { ReplicaStats } from './replica-stats.ts';
 import { Restoration } from './restoration.ts';
 import { TombstoneCollector } from './tombstone-collector.ts';
 
@@ -102,7 +102,7 @@ const sum = { count: 0, low: 0, high: 0 };
  */
 export class Replica {
   readonly store: MapStore;
-  readonly stats = newReplicaStats();
+  readonly stats = new ReplicaStats();
   readonly spreader: Spreader;
   readonly restoration = new Restoration((nowMs, ...message) => this.#handle(nowMs, ...message));
   readonly #options: ReplicaOptions;

@@ -1,3 +1,4 @@
+import { invalidArgument } from '../../../core/util/error-helpers.ts';
 import { HearsayError } from '../../../core/util/errors.ts';
 import { converted, defined, NUMBER, type Overrides } from '../../../core/util/options.ts';
 import { KEY_BYTES_MAX, VALUE_BYTES_MAX } from '../reconcile/port.ts';
@@ -48,16 +49,10 @@ export function checkLimits(limits: Overrides<MapLimits> = {}): MapLimits {
   for (const [name, value] of Object.entries(checked)) {
     const max = LIMITS_MAX[name as keyof MapLimits];
     if (max === undefined) {
-      throw new HearsayError(
-        'ERR_ARGUMENT_INVALID',
-        `limits: expected some of ${Object.keys(MAP_LIMITS).join(', ')}, got ${name}`,
-      );
+      throw invalidArgument(`limits: expected some of ${Object.keys(MAP_LIMITS).join(', ')}, got ${name}`);
     }
     if (!Number.isInteger(value) || value < 1 || value > max) {
-      throw new HearsayError(
-        'ERR_ARGUMENT_INVALID',
-        `limits.${name}: expected a whole number from 1 to ${max}, got ${String(value)}`,
-      );
+      throw invalidArgument(`limits.${name}: expected a whole number from 1 to ${max}, got ${String(value)}`);
     }
   }
   return checked;

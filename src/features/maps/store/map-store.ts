@@ -39,7 +39,7 @@ import { KIND, RecordTable } from './record-table.ts';
 import { Refusals } from './refusals.ts';
 import { Restamper } from './restamper.ts';
 import { SlotSets } from './slot-sets.ts';
-import type { Origin, StoreChange, StoreOptions, StoreStats } from './store-types.ts';
+import { type Origin, type StoreChange, type StoreOptions, StoreStats } from './store-types.ts';
 import { Tombstones } from './tombstones.ts';
 
 const NO_BASE: Stamp = { timeMs: 0, counter: 0 };
@@ -70,18 +70,7 @@ export class MapStore implements ReconcileStore {
   readonly log: WriterLogView;
   readonly recent: RecentView;
   readonly clock = new HybridClock();
-  readonly stats: StoreStats = {
-    written: 0,
-    applied: 0,
-    stale: 0,
-    refused: 0,
-    obsolete: 0,
-    discarded: 0,
-    expired: 0,
-    conflicts: 0,
-    tombstonesCollected: 0,
-    awakened: 0,
-  };
+  readonly stats = new StoreStats();
   readonly table: RecordTable;
   readonly keys: KeyIndex;
   readonly capacity: Capacity;

@@ -86,25 +86,25 @@ export interface StoreOptions {
 }
 
 /** Statistics of the records. */
-export interface StoreStats {
+export class StoreStats {
   /** Records that this node wrote. */
-  written: number;
+  written = 0;
   /** Records from others that changed this replica. */
-  applied: number;
+  applied = 0;
   /** Received records that changed nothing, because this replica already had the same or a newer version. */
-  stale: number;
+  stale = 0;
   /** Refused records: over a limit, from a clock too far ahead, or not allowed for their writer. */
-  refused: number;
+  refused = 0;
   /** Records from others that this replica knew to be deleted or expired. */
-  obsolete: number;
+  obsolete = 0;
   /** Records of this replica that another member knew to be deleted or expired. */
-  discarded: number;
+  discarded = 0;
   /** Records whose TTL ran out, or whose owner is gone. */
-  expired: number;
+  expired = 0;
   /** Concurrent writes of one key. */
-  conflicts: number;
+  conflicts = 0;
   /** Tombstones that were collected, because all live members had seen them. */
-  tombstonesCollected: number;
+  tombstonesCollected = 0;
   /** Dormant tombstones that became active again because an old version arrived. */
-  awakened: number;
+  awakened = 0;
 }

@@ -5,7 +5,7 @@ import { describe, expect, it } from 'vitest';
 import { Prng } from '../../../../src/core/util/prng.ts';
 import { uncovered } from '../../../../src/features/maps/reconcile/coverage.ts';
 import { StateHash } from '../../../../src/features/maps/reconcile/hashes.ts';
-import { choosePartner, partnerWeights } from '../../../../src/features/maps/reconcile/partners.ts';
+import { choosePartner } from '../../../../src/features/maps/reconcile/partners.ts';
 import { RecentList } from '../../../../src/features/maps/reconcile/recent-list.ts';
 import { WriterLog } from '../../../../src/features/maps/reconcile/writer-log.ts';
 
@@ -46,26 +46,14 @@ describe('partner choice', () => {
     });
   });
 
-  it('partners are drawn by the number of nearer ones, and equally near partners have equal chances', () => {
-    // Three members have distance 5, one has 70. So Q(5) = 4 and Q(70) = 5, including the added one.
-    const weights = partnerWeights(4, { exponent: 2, distance: (i) => [5, 70, 5, 5][i] as number, isByCount: true });
-    const near = (1 / 1 - 1 / 4) / 3;
-    const far = 1 / 4 - 1 / 5;
-    for (const [i, weight] of [near, far, near, near].entries()) expect(weights[i]).toBeCloseTo(weight, 12);
-    const byOne = partnerWeights(3, { exponent: 1, distance: (i) => 1 + i, isByCount: true });
-    for (const [i, weight] of byOne.entries()) expect(weight).toBeCloseTo(Math.log((i + 2) / (i + 1)), 12);
-  });
-
   it('an impossible distance counts as the nearest, and somebody is always drawn', () => {
     fc.assert(
       fc.property(
         fc.array(fc.oneof(fc.double(), fc.constant(0)), { minLength: 1, maxLength: 9 }),
         fc.integer(),
-        fc.boolean(),
-        (list, seed, isByCount) => {
+        (list, seed) => {
           const chosen = choosePartner(new Prng(seed), list.length, {
             exponent: 2,
-            isByCount,
             distance: (i) => list[i] as number,
           });
           expect(chosen).toBeGreaterThanOrEqual(0);
