@@ -445,8 +445,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
   async ping(member: Member | string): Promise<number> {
     const name = nameArgument(this, 'member', member);
     this.#pings ??= new Places(this.#parts.clock, PING_CALLS_MAX);
-    if (!this.#pings.take()) await this.#pings.wait();
-    return this.#parts.call('ping', name).finally(this.#pings.leave);
+    return this.#pings.run(() => this.#parts.call('ping', name));
   }
 
   /**

@@ -1,11 +1,12 @@
 import { Prng } from '../../src/core/util/prng.ts';
 import { actors, CallRefused } from '../../src/extensions/actors/index.ts';
-import { checkIdleAsync, leaseMessages } from '../../src/lab/sim/trial/idle.ts';
+import { checkIdleAsync } from '../../src/lab/sim/trial/idle.ts';
 import { stage, type TrialOptions, type TrialReport } from '../../src/lab/sim/trial/play.ts';
 import type { ActorEntry, ActorSetup } from './actors/ledger.ts';
 import { ActorProgram } from './actors/program.ts';
 import { type ActorFault, ActorRun } from './actors/run.ts';
 import { SimulatedDatabase } from './actors/simulated-database.ts';
+import { leaseMessages } from './leases.ts';
 import { describeFault, SHARDS_SETTLE_MS } from './shards/hosts.ts';
 import { SimulatedHostTestbed } from './shards/simulated-testbed.ts';
 

@@ -1,6 +1,7 @@
 import { Prng } from '../../src/core/util/prng.ts';
-import { checkIdleAsync, leaseMessages, relayMessages } from '../../src/lab/sim/trial/idle.ts';
+import { checkIdleAsync, relayMessages } from '../../src/lab/sim/trial/idle.ts';
 import { stage, type TrialOptions, type TrialReport } from '../../src/lab/sim/trial/play.ts';
+import { leaseMessages } from './leases.ts';
 import { describeFault, type HostFault, SHARDS_SETTLE_MS } from './shards/hosts.ts';
 import type { LedgerEntry, ShardSetup } from './shards/ledger.ts';
 import { ShardProgram } from './shards/program.ts';

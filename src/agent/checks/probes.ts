@@ -1,7 +1,7 @@
 import type { Clock } from '../../core/util/clock.ts';
+import type { Places } from '../../core/util/places.ts';
 import type { CheckResult } from './result.ts';
 import { type ActiveWay, runCheck } from './run.ts';
-import type { Slots } from './slots.ts';
 
 /**
  * The probes of one check that are in flight. There are at most two: the oldest, so that a hanging server reaches the
@@ -9,7 +9,7 @@ import type { Slots } from './slots.ts';
  */
 export class Probes {
   readonly #clock: Clock;
-  readonly #slots: Slots;
+  readonly #slots: Places;
   readonly #timeoutMs: number;
   /** Oldest first. The result of a probe that is no longer listed is discarded. */
   readonly #running: AbortController[] = [];
@@ -17,7 +17,7 @@ export class Probes {
   #isQueued = false;
   #isStopped = false;
 
-  constructor(clock: Clock, slots: Slots, timeoutMs: number) {
+  constructor(clock: Clock, slots: Places, timeoutMs: number) {
     this.#clock = clock;
     this.#slots = slots;
     this.#timeoutMs = timeoutMs;

@@ -1,8 +1,8 @@
 import type { Clock } from '../../core/util/clock.ts';
+import { Places } from '../../core/util/places.ts';
 import type { CheckDefinition, CheckStatus, CheckWay } from '../services/definition.ts';
 import { Probes } from './probes.ts';
 import { type CheckResult, OUTPUT_BYTES } from './result.ts';
-import { Slots } from './slots.ts';
 
 /**
  * Maximum numbers of script checks and of connection checks that run at the same time. A script costs a process, a
@@ -27,8 +27,8 @@ export interface SavedCheck {
 export class CheckHost {
   /** A clock that uses one system timer for all checks. */
   readonly clock: Clock;
-  readonly scripts = new Slots(SCRIPTS_MAX);
-  readonly connections = new Slots(CONNECTIONS_MAX);
+  readonly scripts: Places;
+  readonly connections: Places;
   readonly statusOf: (way: AliasWay) => CheckResult;
   /** Called for each result. `isNew` is true when the status has changed, and `hasNewOutput` when the output has. */
   readonly changed: (check: RunningCheck, isNew: boolean, hasNewOutput: boolean) => void;
@@ -37,6 +37,8 @@ export class CheckHost {
 
   constructor(clock: Clock, on: Pick<CheckHost, 'statusOf' | 'changed' | 'givenUp'>) {
     this.clock = clock;
+    this.scripts = new Places(clock, SCRIPTS_MAX);
+    this.connections = new Places(clock, CONNECTIONS_MAX);
     this.statusOf = on.statusOf;
     this.changed = on.changed;
     this.givenUp = on.givenUp;

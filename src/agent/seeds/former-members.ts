@@ -1,4 +1,3 @@
-import { readFile } from 'node:fs/promises';
 import { writeAtomically } from '../../cluster/api/maps/atomic-file.ts';
 import { isOwnIp } from '../../cluster/input/advertise.ts';
 import type { Source } from '../../cluster/seeds/sources.ts';
@@ -104,17 +103,8 @@ function isRemote(address: string): boolean {
   return ip !== undefined && !isOwnIp(ip);
 }
 
-async function read(file: SavedFile, seeds: string): Promise<readonly Entry[]> {
-  try {
-    const saved = JSON.parse(await readFile(file.path, 'utf8'));
-    const err = new Error(`it has format ${saved.format}, and this version of hearsay reads ${MEMBERS_FORMAT}`);
-    if (saved.format > MEMBERS_FORMAT) file.protect('it is from a newer version of hearsay', err);
-    else if (saved.format !== MEMBERS_FORMAT) throw err;
-    else if (saved.seeds === seeds) return [...new Map<string, string>(saved.members)].slice(0, REMEMBERED_MAX);
-  } catch (err) {
-    const { code } = err as NodeJS.ErrnoException;
-    if (code === undefined) await file.setAside(err);
-    else if (code !== 'ENOENT') file.protect('it could not be loaded', err);
-  }
-  return [];
+async function read(file: SavedFile, seeds: string): Promise<Entry[]> {
+  const parse = (saved: { seeds: string; members: Entry[] }): Entry[] =>
+    saved.seeds === seeds ? [...new Map(saved.members)].slice(0, REMEMBERED_MAX) : [];
+  return (await file.load(MEMBERS_FORMAT, parse)) ?? [];
 }

@@ -1,4 +1,3 @@
-import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { atomicWriter } from '../../cluster/api/maps/atomic-file.ts';
 import { HearsayError } from '../../index.ts';
@@ -109,16 +108,9 @@ function isAlias(check: CheckDefinition | null): boolean {
 
 /** The content of the file; nothing when there is none, or it cannot be used. */
 async function read(file: SavedFile): Promise<Omit<Kept, 'format'>> {
-  try {
-    const { format, services, checks } = JSON.parse(await readFile(file.path, 'utf8')) as Kept;
-    if (format === SERVICES_FORMAT && Array.isArray(services) && Array.isArray(checks)) return { services, checks };
-    const err = new Error(`it has format ${format}, and this version of hearsay reads ${SERVICES_FORMAT}`);
-    if (format > SERVICES_FORMAT) file.protect('it is from a newer version of hearsay', err);
-    else await file.setAside(err);
-  } catch (err) {
-    const { code } = err as NodeJS.ErrnoException;
-    if (code === undefined) await file.setAside(err);
-    else if (code !== 'ENOENT') file.protect('it could not be loaded', err);
-  }
-  return { services: [], checks: [] };
+  const kept = await file.load(SERVICES_FORMAT, (saved: Kept) => {
+    if (Array.isArray(saved.services) && Array.isArray(saved.checks)) return saved;
+    throw new Error('it has no lists of services and checks');
+  });
+  return kept ?? { services: [], checks: [] };
 }

@@ -1,7 +1,6 @@
-import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { atomicWriter } from '../../cluster/api/maps/atomic-file.ts';
-import type { SavedFile, SavedFiles } from '../system/saved-files.ts';
+import type { SavedFiles } from '../system/saved-files.ts';
 import type { LocalServices } from './local-services.ts';
 
 const FILE = 'reports.json';
@@ -24,20 +23,7 @@ export async function keepReports(
     const reports = checks.map(({ running }) => [running.definition.id, running.reportedAt]);
     return write([Buffer.from(JSON.stringify({ format: REPORTS_FORMAT, reports }))]);
   });
-  const saved = await read(file);
+  const saved = await file.load(REPORTS_FORMAT, ({ reports }: { reports: [string, unknown][] }) => new Map(reports));
   services.followReports(() => file.changed());
-  return saved;
-}
-
-async function read(file: SavedFile): Promise<ReadonlyMap<string, unknown>> {
-  try {
-    const { format, reports } = JSON.parse(await readFile(file.path, 'utf8'));
-    if (format === REPORTS_FORMAT) return new Map(reports);
-    const err = new Error(`it has format ${format}, and this version of hearsay reads ${REPORTS_FORMAT}`);
-    if (format > REPORTS_FORMAT) file.protect('it is from a newer version of hearsay', err);
-    else throw err;
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code !== 'ENOENT') await file.setAside(error);
-  }
-  return new Map();
+  return saved ?? new Map();
 }

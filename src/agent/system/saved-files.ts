@@ -1,4 +1,4 @@
-import { copyFile } from 'node:fs/promises';
+import { copyFile, readFile } from 'node:fs/promises';
 import { basename } from 'node:path';
 import type { AgentLog } from '../log.ts';
 
@@ -104,6 +104,25 @@ export class SavedFile {
    */
   assertUnprotected(): void {
     if (this.#isProtected) throw new Error(this.problem);
+  }
+
+  /**
+   * Reads the file as JSON of this `format`, and returns what `parse` makes of it. Returns undefined if it is missing or
+   * unusable. A damaged file is set aside. One that cannot be read, or is from a newer version, is protected.
+   */
+  async load<Saved, T>(format: number, parse: (saved: Saved) => T): Promise<T | undefined> {
+    try {
+      const saved = JSON.parse(await readFile(this.path, 'utf8'));
+      if (saved.format === format) return parse(saved);
+      const err = new Error(`it has format ${saved.format}, and this version of hearsay reads ${format}`);
+      if (saved.format > format) this.protect('it is from a newer version of hearsay', err);
+      else await this.setAside(err);
+    } catch (err) {
+      const { code } = err as NodeJS.ErrnoException;
+      if (code === undefined) await this.setAside(err);
+      else if (code !== 'ENOENT') this.protect('it could not be loaded', err);
+    }
+    return undefined;
   }
 
   /** Keeps a copy of a file that could not be loaded completely, because the next write will replace it. */

@@ -22,6 +22,12 @@ export class Places {
     return this.#taken === 0;
   }
 
+  /** Runs `task` as soon as it has a place. */
+  async run<T>(task: () => Promise<T>): Promise<T> {
+    if (!this.take()) await this.wait();
+    return task().finally(this.leave);
+  }
+
   /** Takes a place if one is free. */
   take(): boolean {
     if (this.#taken === this.#count) return false;

@@ -5,32 +5,25 @@
  */
 
 import type { Backend } from '../../../core/kernels/backend.ts';
-import type { Digest, Interner, MemberTable } from '../../../core/kernels/contract.ts';
+import type { Digest } from '../../../core/kernels/contract.ts';
 import { DIGEST } from '../../../core/kernels/layout.ts';
 import { DIGEST_CELL_BYTES } from '../../../core/wire/constants.ts';
 import type { BenchCase, BenchSuite, Subject } from '../harness.ts';
-import { filledTable } from './filled-table.ts';
+import { filledTable, type TableSubject } from './filled-table.ts';
 
 const CELLS = 80;
 
-class DigestSubject {
-  readonly table: MemberTable;
-  readonly names: Interner;
-  readonly digest: Digest;
-  #key = 1;
-
-  constructor(backend: Backend, members: number, newer = 0) {
-    const { table, names } = filledTable(backend, members, newer);
-    this.table = table;
-    this.names = names;
-    this.digest = backend.createDigest({ capacity: members });
-    this.rekey();
-    this.digest.hashTable(table);
-  }
-
-  rekey(): void {
-    this.digest.u32[DIGEST.key >>> 2] = this.#key++;
-  }
+/** A table, and a digest that has hashed it with the key 1. */
+function hashedTable(
+  backend: Backend,
+  members: number,
+  newer = 0,
+): Pick<TableSubject, 'table' | 'names'> & { digest: Digest } {
+  const { table, names } = filledTable(backend, members, newer);
+  const digest = backend.createDigest({ capacity: members });
+  digest.u32[DIGEST.key >>> 2] = 1;
+  digest.hashTable(table);
+  return { table, names, digest };
 }
 
 function tableCase(members: number, isRekeyed: boolean): BenchCase {
@@ -39,13 +32,14 @@ function tableCase(members: number, isRekeyed: boolean): BenchCase {
     operations: 1,
     smoke: members <= 1000,
     setup(backend): Subject {
-      const subject = new DigestSubject(backend, members);
+      const { table, names, digest } = hashedTable(backend, members);
+      let key = 1;
       return {
         run: () => {
-          if (isRekeyed) subject.rekey();
-          subject.digest.hashTable(subject.table);
+          if (isRekeyed) digest.u32[DIGEST.key >>> 2] = ++key;
+          digest.hashTable(table);
         },
-        output: () => [subject.digest.u8, subject.names.u8],
+        output: () => [digest.u8, names.u8],
       };
     },
   };
@@ -56,7 +50,7 @@ function sketchCase(members: number): BenchCase {
     name: `sketch of ${CELLS} cells, ${members.toLocaleString('en-US')} members`,
     operations: 1,
     setup(backend): Subject {
-      const { digest } = new DigestSubject(backend, members);
+      const { digest } = hashedTable(backend, members);
       const out = new Uint8Array(CELLS * DIGEST_CELL_BYTES);
       return { run: () => void digest.sketch(CELLS, out, 0), output: () => [out] };
     },
@@ -68,10 +62,10 @@ function peelCase(members: number): BenchCase {
     name: `find 10 differing of ${members.toLocaleString('en-US')}: peel and match`,
     operations: 1,
     setup(backend): Subject {
-      const theirs = new DigestSubject(backend, members, 10).digest;
+      const theirs = hashedTable(backend, members, 10).digest;
       const sketch = new Uint8Array(CELLS * DIGEST_CELL_BYTES);
       theirs.sketch(CELLS, sketch, 0);
-      const { digest } = new DigestSubject(backend, members);
+      const { digest } = hashedTable(backend, members);
       return {
         run() {
           const found = digest.peel(CELLS, sketch, 0);

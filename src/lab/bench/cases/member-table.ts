@@ -8,77 +8,12 @@
  *
  * Members have names of 10 bytes and metadata of 24 bytes. Goal: merging 10,000 unchanged node states in at most 2 ms.
  */
-import type { Backend } from '../../../core/kernels/backend.ts';
-import type { Interner, MemberTable, PacketCodec } from '../../../core/kernels/contract.ts';
-import { MERGE_FLAG } from '../../../core/kernels/contract.ts';
-import { CODEC, HEADER, RECORD } from '../../../core/kernels/layout.ts';
+
+import { HEADER, RECORD } from '../../../core/kernels/layout.ts';
 import { bytesOf } from '../../../core/util/bytes.ts';
-import { MESSAGE, STATUS } from '../../../core/wire/constants.ts';
-import { encodeNodeState } from '../../../core/wire/messages.ts';
+import { MESSAGE } from '../../../core/wire/constants.ts';
 import type { BenchCase, BenchSuite, Subject } from '../harness.ts';
-
-const STATE_BYTES = 160;
-const VSN = Uint8Array.of(1, 5, 2, 0, 0, 0);
-
-/** A table that knows `members` members, and a codec with one node state of each. */
-class TableSubject {
-  readonly names: Interner;
-  readonly profiles: Interner;
-  readonly table: MemberTable;
-  readonly codec: PacketCodec;
-  readonly members: number;
-
-  constructor(backend: Backend, members: number) {
-    this.members = members;
-    const capacity = members + 1;
-    this.names = backend.createInterner({ capacity, heapBytes: capacity * 16, hashSeed: 1 });
-    this.profiles = backend.createInterner({ capacity, heapBytes: capacity * 64, hashSeed: 2 });
-    this.table = backend.createMemberTable(
-      { capacity, nameCapacity: capacity, outCapacity: capacity, rngSeed: 3 },
-      this.names,
-      this.profiles,
-    );
-    this.codec = backend.createPacketCodec({
-      packetCapacity: 1,
-      recordCapacity: capacity,
-      inboxBytes: capacity * STATE_BYTES,
-      scratchBytes: 64,
-    });
-    this.#load();
-  }
-
-  /** Bootstraps the table with the local member, which is the codec's first record. */
-  start(): void {
-    this.table.merge(0, this.codec, 0, 1, MERGE_FLAG.bootstrap);
-  }
-
-  mergeAll(): number {
-    return this.table.merge(0, this.codec, 0, this.members, 0);
-  }
-
-  arenas(): Uint8Array[] {
-    return [this.table.u8, this.names.u8, this.profiles.u8];
-  }
-
-  #load(): void {
-    const { codec, members } = this;
-    const inbox = codec.u8.subarray(codec.inboxOffset, codec.inboxOffset + codec.inboxBytes);
-    let at = 0;
-    for (let i = 0; i < members; i++) {
-      at = encodeNodeState(inbox, at, {
-        name: bytesOf(`node-${String(i).padStart(5, '0')}`),
-        addr: Uint8Array.of(10, 0, i >> 8, i & 255),
-        port: 7946,
-        meta: new Uint8Array(24).fill(i & 127),
-        incarnation: 1 + (i & 63),
-        state: STATUS.alive,
-        vsn: VSN,
-      });
-    }
-    codec.u32[CODEC.inboxTop >>> 2] = at;
-    if (codec.indexState(0, members) !== at) throw new Error('the bench wrote node states that the codec refuses');
-  }
-}
+import { STATE_BYTES, TableSubject } from './filled-table.ts';
 
 function sized(members: number): string {
   return members.toLocaleString('en-US');

@@ -3,7 +3,7 @@ import { MESSAGE } from '../../../core/wire/constants.ts';
 import { MsgpackWriter } from '../../../core/wire/msgpack.ts';
 
 const IP = Uint8Array.of(10, 0, 0, 1);
-const VSN = Uint8Array.of(1, 5, 2, 0, 0, 0);
+export const VSN = Uint8Array.of(1, 5, 2, 0, 0, 0);
 const META = new Uint8Array(16).fill(120);
 
 export function memberName(i: number): string {

@@ -76,8 +76,3 @@ function* untilIdle(
 export function relayMessages(zones: number): number {
   return zones > 0 ? 2 * (zones + 1) : 0;
 }
-
-/** With a quorum, a host renews its lease with other hosts, which answer. */
-export function leaseMessages(quorum = 1): number {
-  return 8 * (quorum - 1);
-}
