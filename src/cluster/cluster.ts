@@ -1,6 +1,6 @@
 import { EventEmitter } from 'node:events';
 import { type InspectOptions, inspect } from 'node:util';
-import type { Clock } from '../core/util/clock.ts';
+import type { Clock, Timers } from '../core/util/clock.ts';
 import { whenAborted } from '../core/util/deadline.ts';
 import type { EventBuffer } from '../core/util/event-buffer.ts';
 import { jsonText } from '../core/util/json-text.ts';
@@ -115,11 +115,11 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
   #leaving: Promise<void> | undefined;
   #shutdown: Promise<void> | undefined;
 
-  private constructor(settings: ClusterSettings, logger: Logger, clock: Clock) {
+  private constructor(settings: ClusterSettings, logger: Logger, clock: Clock, lastingClock: Timers = clock) {
     super();
     assertStarted('Cluster', clock);
     this.#snapshot = new MemberSnapshot(settings.name);
-    this.#parts = new ClusterParts(this, settings, logger, clock);
+    this.#parts = new ClusterParts(this, settings, logger, clock, lastingClock);
     this.admin = this.#parts.admin;
     this.keys = this.#parts.keys;
   }
@@ -127,11 +127,9 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
   /** @internal Creates a Cluster around an engine that the simulator (hearsay/sim) drives. */
   static [ATTACH](attachment: Attachment): Cluster {
     const { settings, clock, lastingClock, openBridge, openMaps, largeParts, logger = silentLogger } = attachment;
-    const cluster = new Cluster(settings, logger, clock);
+    const cluster = new Cluster(settings, logger, clock, lastingClock);
     const parts = cluster.#parts;
-    parts.lastingClock = lastingClock;
-    parts.openMaps = openMaps;
-    parts.largeParts = largeParts;
+    parts.features = { ...largeParts, openMaps };
     parts.bridge = openBridge(parts.sink());
     parts.release();
     return cluster;
@@ -142,13 +140,13 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
     this.#parts.shards.abortAll();
     this.#parts.workers.abort('its worker has crashed');
     this.#parts.sendQueue.abandon();
-    this.#parts.pubSub.stop();
+    this.#parts.allTopics().stop();
   }
 
   /** @internal Called by the simulator when another node gets its Cluster, and so may subscribe. */
   [MEET](name: string): void {
-    const member = this.#parts.openPubSub && this.#parts.requireBridge().member(name);
-    if (member && member.status <= STATUS.suspect) this.#parts.pubSub.onMemberChange(member);
+    const member = this.#parts.pubSub && this.#parts.requireBridge().member(name);
+    if (member && member.status <= STATUS.suspect) this.#parts.allTopics().onMemberChange(member);
   }
 
   /** Starts a leaf: a node without a list of members (docs/leaves.md). */
@@ -184,10 +182,10 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
     const { MapPort, ...largeParts } = await loading.catch((error: unknown) =>
       cluster.stop().then(() => Promise.reject(error)),
     );
-    parts.largeParts = largeParts;
-    parts.shards.beforeExit = beforeExit;
-    parts.openMaps = () =>
+    const openMaps = () =>
       new MapPort(parts.requireBridge(), Math.floor(Math.random() * 2 ** 32), parts.clock, parts.warn);
+    parts.features = { ...largeParts, openMaps };
+    parts.shards.beforeExit = beforeExit;
     cluster.#snapshot = new MemberSnapshot(cluster.name, () => cluster.#parts.bridge?.afterWork?.());
     if (signal?.aborted) {
       await cluster.stop();
@@ -304,7 +302,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
     const member = reliable === undefined ? this.#linkedMember(target, hasTopic) : undefined;
     if (member === undefined) await this.#parts.send(target, bytes, isReliable, hasTopic);
     else await this.#parts.sendRouter.send(member, bytes, hasTopic, true).catch(ignoreLoss);
-    if (typeof topic === 'string') this.#parts.pubSub.counters.sent(topic);
+    if (typeof topic === 'string') this.#parts.allTopics().counters.sent(topic);
   }
 
   /** The name of the receiver of send(), if that is another living hearsay member. A topic needs a name as target. */
@@ -321,12 +319,12 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
    * cause no 'message' events. Returns a function that ends the subscription.
    */
   subscribe(topic: string, listener: TopicListener, options?: SubscriptionOptions): () => void {
-    return this.#parts.pubSub.subscriptions.add(topic, listener, options);
+    return this.#parts.allTopics().subscriptions.add(topic, listener, options);
   }
 
   /** Like subscribe(), with `data` parsed as JSON. A message that is not JSON is skipped, counted and warned of. */
   subscribeJson<T = unknown>(topic: string, listener: JsonListener<T>, options?: SubscriptionOptions): () => void {
-    return this.#parts.pubSub.subscriptions.add(topic, listener, options, 'json');
+    return this.#parts.allTopics().subscriptions.add(topic, listener, options, 'json');
   }
 
   /**
@@ -335,7 +333,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
    */
   async subscribed(): Promise<void> {
     if (this.#parts.stopping) throw stopped();
-    await this.#parts.pubSub.subscriber.subscribed();
+    await this.#parts.allTopics().subscriber.subscribed();
   }
 
   /**
@@ -345,8 +343,8 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
   publish(topic: string, data: Uint8Array | string, options?: PublishOptions): Promise<void> {
     // An async function would create a promise for each message.
     try {
-      if (this.#parts.stopping && !this.#parts.openPubSub?.closed) throw stopped();
-      const sent = this.#parts.pubSub.publish(topic, data, options);
+      if (this.#parts.stopping && !this.#parts.pubSub?.closed) throw stopped();
+      const sent = this.#parts.allTopics().publish(topic, data, options);
       // Asking first spares each message the allocation of a closure's context.
       return this.isReady ? sent : this.#unlessLate('publish()', sent);
     } catch (error) {
@@ -371,7 +369,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
   async flush(options: FlushOptions = {}): Promise<void> {
     const signal = flushSignal(options);
     if (this.#parts.stopping) throw stopped();
-    await this.#parts.pubSub.flush(signal);
+    await this.#parts.allTopics().flush(signal);
   }
 
   /**
@@ -409,7 +407,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
       const [mode, topic] = broadcastOptions(options);
       if (this.#parts.stopping) throw stopped();
       const delivery = this.#parts.sendQueue.broadcast(topicHeadArgument(topic), dataArgument('data', data), mode);
-      if (typeof topic === 'string') this.#parts.pubSub.counters.sent(topic);
+      if (typeof topic === 'string') this.#parts.allTopics().counters.sent(topic);
       return this.#unlessLate('broadcast()', delivery);
     } catch (error) {
       return this.#unlessLate('broadcast()', Promise.reject(error));
@@ -658,7 +656,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
   }
 
   #beginEnd(): void {
-    this.#parts.pubSub.subscriptions.calls.beginEnd(this.#parts.warnOfFailure);
+    this.#parts.allTopics().subscriptions.calls.beginEnd(this.#parts.warnOfFailure);
   }
 
   /** Once the end of this node has begun, a call that fails unawaited is a warning. */
@@ -674,7 +672,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
       clock: parts.clock,
       lastingClock: parts.lastingClock,
       shards: parts.shards,
-      pubSub: parts.pubSub,
+      pubSub: parts.allTopics(),
       leavers: parts.leavers,
       running: parts.running,
       workers: parts.workers,

@@ -1,5 +1,5 @@
 import { SERVICE } from '../core/calls/request.ts';
-import type { GossipEvent } from '../core/protocol/base/types.ts';
+import type { GossipEvent, MemberInfo } from '../core/protocol/base/types.ts';
 import type { Clock, Timers } from '../core/util/clock.ts';
 import { STATUS } from '../core/wire/constants.ts';
 import { callLayer } from '../features/layers/call.ts';
@@ -47,6 +47,11 @@ const PUBLISH_LANE = LINK_LANE + 1;
 
 type Queued = GossipEvent | TopicBatch | Published | Missed;
 
+interface Follower {
+  onMemberChange(member: MemberInfo): void;
+  onZoneChange?(zone: string, isLost: boolean): void;
+}
+
 /** What the parts call of their Cluster. */
 type Owner = Emitter &
   RequestTarget &
@@ -64,18 +69,17 @@ export class ClusterParts {
   readonly settings: ClusterSettings;
   readonly logger: Logger;
   readonly clock: Clock;
-  lastingClock: Timers;
-  /** This and the next two are set before a program gets the cluster. */
+  /** Timers that outlive the node. */
+  readonly lastingClock: Timers;
+  /** This and `features` are set before a program gets the cluster. */
   bridge: Bridge | undefined;
-  openMaps!: () => MapPort;
-  largeParts!: Attachment['largeParts'];
+  features!: Attachment['largeParts'] & Pick<Attachment, 'openMaps'>;
   /** Removes the listener from the `signal` of the options. */
   forgetSignal: () => void = () => {};
   stopping: Promise<void> | undefined;
   /** The statistics, requested just before the node stops, so that stats() keeps working afterwards. */
   lastStats: Promise<ClusterStats> | undefined;
-  /** Undefined until `pubSub` is first read. */
-  openPubSub: PubSub | undefined;
+  pubSub: PubSub | undefined;
   maps: ClusterMaps | undefined;
   offers: ClusterOffers | undefined;
   registry: Registry | undefined;
@@ -110,13 +114,13 @@ export class ClusterParts {
   readonly #sent: LinkLane<Queued>;
   readonly #published: LinkLane<Queued>;
 
-  constructor(cluster: Owner, settings: ClusterSettings, logger: Logger, clock: Clock) {
+  constructor(cluster: Owner, settings: ClusterSettings, logger: Logger, clock: Clock, lastingClock: Timers) {
     this.#cluster = cluster;
     this.settings = settings;
     this.logger = logger;
     this.clock = clock;
-    this.lastingClock = clock;
-    this.#leafRequests = new LeafRequestHandler(cluster, () => this.pubSub.feeds);
+    this.lastingClock = lastingClock;
+    this.#leafRequests = new LeafRequestHandler(cluster, () => this.allTopics().feeds);
     this.calls = new MemberCalls({
       clock,
       bridge: () => this.requireBridge(),
@@ -126,21 +130,21 @@ export class ClusterParts {
         return service === SERVICE.requests ? this.requests.handler : this.shards.handler(service);
       },
       events: (events, taken) => this.#sent.queue(events, taken),
-      acceptTopics: (id, member) => this.pubSub.subscriber.accept(id, member),
+      acceptTopics: (id, member) => this.allTopics().subscriber.accept(id, member),
       warn: (fields, message) => this.warn('HEARSAY_LINK_FAULT', fields, message),
     });
-    this.shards = new ClusterShards(cluster, this.calls, clock, this.warn, () => this.largeParts.Groups);
+    this.shards = new ClusterShards(cluster, this.calls, clock, this.warn, () => this.features.Groups);
     this.workers = new JobWorkers(clock, this.shards.interceptors, this.warn);
     this.requests = new Requests(this.layers, this.calls, clock, this.running);
     this.leavers = new Leavers({
       clock,
       member: (name) => cluster.member(name),
-      notifyAll: () => this.pubSub.notify(this.pubSub.members(), Uint8Array.of(NOTICE.leaving)),
+      notifyAll: () => this.allTopics().notify(this.allTopics().members(), Uint8Array.of(NOTICE.leaving)),
       afterPublished: (run) => this.#slices.defer([], run, PUBLISH_LANE),
     });
     this.requests.onRouting = (from, notice) => {
       if (notice[0] === NOTICE.leaving) this.leavers.onNotice(from);
-      return this.pubSub.onNotice(from, notice);
+      return this.allTopics().onNotice(from, notice);
     };
     const call: Bridge['call'] = (name, ...args) => this.call(name, ...args);
     const mayBatch = settings.tuning.extensions !== false;
@@ -164,18 +168,12 @@ export class ClusterParts {
     this.admin = new ClusterAdmin(call, () => clock, this.requests, operator, this.shards);
     this.keys = new ClusterKeys(call, this.requests);
     this.dispatch = new Dispatch(cluster, logger, () => clock.now(), {
-      subscriptions: () => this.pubSub.subscriptions,
+      subscriptions: () => this.allTopics().subscriptions,
       warn: this.warn,
       member: (member) => {
-        this.maps?.onMemberChange(member);
-        this.sendRouter.onMemberChange(member.name);
-        this.calls.onMemberChange(member);
-        if (member.status > STATUS.suspect) this.leavers.onGone(member.name);
-        // A death creates the PubSub, so that a later first publish() knows that this member misses its messages.
-        (member.status === STATUS.dead && !this.stopping ? this.pubSub : this.openPubSub)?.onMemberChange(member);
-        this.shards.onMemberChange(member);
-        this.offers?.onMemberChange(member);
-        this.registry?.onMemberChange(member);
+        // A death opens the topics, so that a later first publish() knows that this member misses its messages.
+        if (member.status === STATUS.dead && !this.stopping) this.allTopics();
+        for (const follower of this.#followers) follower?.onMemberChange(member);
       },
       gone: (member) => {
         this.#sent.onGone(member);
@@ -187,9 +185,7 @@ export class ClusterParts {
       },
       zone: (zone, isLost) => {
         this.#lostZones[isLost ? 'add' : 'delete'](zone);
-        this.maps?.onZoneChange(zone, isLost);
-        this.shards.onZoneChange(zone, isLost);
-        this.registry?.onZoneChange(zone, isLost);
+        for (const follower of this.#followers) follower?.onZoneChange?.(zone, isLost);
       },
       maps: (...event) => this.#mapPort?.receive(...event),
       leaves: (id, body) => void this.#leafRequests.answer(id, body),
@@ -200,8 +196,8 @@ export class ClusterParts {
         const { held } = this.dispatch;
         if (!held.isEmpty && lane >= LANE.program) held.beforeMessage(senderOf(event), lane);
         if (lane === LANE.program || lane === LINK_LANE) this.leavers.applyNotices();
-        if (event.type === 'published') this.pubSub.deliverNext(event);
-        else if (event.type === 'missed') this.pubSub.deliverGap(event);
+        if (event.type === 'published') this.allTopics().deliverNext(event);
+        else if (event.type === 'missed') this.allTopics().deliverGap(event);
         else this.dispatch.deliver(event);
       },
       true,
@@ -212,8 +208,14 @@ export class ClusterParts {
     this.#published = new LinkLane<Queued>(PUBLISH_LANE, this.#slices, this.dispatch.held);
   }
 
-  get pubSub(): PubSub {
-    this.openPubSub ??= new PubSub({
+  /** The parts that follow the members, in the order in which they are told. Those that are not open are undefined. */
+  get #followers(): readonly (Follower | undefined)[] {
+    const { maps, sendRouter, calls, leavers, pubSub, shards, offers, registry } = this;
+    return [maps, sendRouter, calls, leavers, pubSub, shards, offers, registry];
+  }
+
+  allTopics(): PubSub {
+    this.pubSub ??= new PubSub({
       bridge: this.requireBridge(),
       clock: this.clock,
       calls: this.calls,
@@ -225,14 +227,14 @@ export class ClusterParts {
       holdEvents: (member) => this.#published.hold(member),
       delivered: () => this.#slices.caughtUp(),
     });
-    return this.openPubSub;
+    return this.pubSub;
   }
 
   allMaps(): ClusterMaps {
     this.requireBridge();
     if (this.stopping) throw stopped();
     checkMaps(this.settings);
-    this.#mapPort ??= this.openMaps().useLinks({
+    this.#mapPort ??= this.features.openMaps().useLinks({
       clock: this.clock,
       links: this.calls,
       deliver: (from, payload, taken) =>
@@ -250,13 +252,13 @@ export class ClusterParts {
   allOffers(): ClusterOffers {
     if (this.stopping) throw stopped();
     checkMaps(this.settings);
-    this.offers ??= this.largeParts.openOffers(this.#cluster, this.requireBridge(), this.clock);
+    this.offers ??= this.features.openOffers(this.#cluster, this.requireBridge(), this.clock);
     return this.offers;
   }
 
   /** `options` only count the first time. */
   openRegistry(options: RegistryOptions | undefined): Registry {
-    this.registry ??= this.largeParts.openRegistry(
+    this.registry ??= this.features.openRegistry(
       this.#cluster,
       this.requireBridge(),
       this.clock,
@@ -301,8 +303,8 @@ export class ClusterParts {
     this.forgetSignal();
     this.shards.stop();
     this.workers.stop();
-    this.openPubSub?.subscriptions.calls.beginEnd(this.warnOfFailure);
-    this.openPubSub?.stop();
+    this.pubSub?.subscriptions.calls.beginEnd(this.warnOfFailure);
+    this.pubSub?.stop();
     this.#sendLast();
     this.calls.stop();
     this.#mapPort?.pushLinks?.stop();
@@ -329,8 +331,8 @@ export class ClusterParts {
 
   withOwnStats(ofRuntime: Promise<ClusterStats>): Promise<ClusterStats> {
     const own = { links: this.calls.stats, shards: this.shards.stats, fetchLatency: this.registry?.fetchLatency };
-    const [topics, warnings] = [this.openPubSub?.subscriptions.stats, this.#warnings.stats(this.clock.now())];
-    const [notJson, jobs] = [this.openPubSub?.subscriptions.notJson, this.workers.state?.stats];
+    const [topics, warnings] = [this.pubSub?.subscriptions.stats, this.#warnings.stats(this.clock.now())];
+    const [notJson, jobs] = [this.pubSub?.subscriptions.notJson, this.workers.state?.stats];
     return withOwnStats(ofRuntime, { ...own, topics, notJson, jobs, warnings, maps: this.maps?.usage });
   }
 

@@ -1,8 +1,9 @@
 import type { Address } from '../util/address.ts';
 import { HearsayError } from '../util/errors.ts';
 import { fairSliceMs } from '../util/slice.ts';
+import type { TransportHandlers } from './transport.ts';
 
-export interface PacketHandlers {
+export interface PacketHandlers extends Pick<TransportHandlers, 'turn' | 'error' | 'fault' | 'unreachable'> {
   /**
    * A datagram has arrived. `bytes` and `localIp` are only valid during the call; `from` may be kept.
    * `localIp` is the IPv4 address to which it was sent. It is known only for batched sockets bound to
@@ -14,14 +15,6 @@ export interface PacketHandlers {
    * process the resulting changes.
    */
   updates?(localIp: Uint8Array | undefined): void;
-  /** Called after a batch of packet() calls. */
-  turn(): void;
-  /** The socket is broken, and no more packets will arrive. It stays open until close(). */
-  error(error: Error): void;
-  /** Receiving failed once, but the socket continues. */
-  fault?(error: Error): void;
-  /** The system reports that this address cannot be reached. */
-  unreachable?(to: Address): void;
 }
 
 export interface PacketStats {

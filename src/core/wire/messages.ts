@@ -87,18 +87,10 @@ export interface Alive {
   readonly offers?: Uint8Array;
 }
 
-export interface NodeState {
+export interface NodeState extends Omit<Alive, 'node' | 'offers'> {
   readonly name: Uint8Array;
-  readonly addr: Uint8Array | null;
-  readonly port: number;
-  readonly meta: Uint8Array | null;
-  readonly incarnation: number;
   /** STATUS. Unknown values are passed on unchanged. */
   readonly state: number;
-  readonly vsn: Uint8Array | null;
-  readonly ext?: number;
-  readonly layers?: number;
-  readonly startedMs?: number;
 }
 
 export interface PushPullHeader {

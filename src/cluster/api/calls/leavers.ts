@@ -1,5 +1,7 @@
+import type { MemberInfo } from '../../../core/protocol/base/types.ts';
 import type { Clock } from '../../../core/util/clock.ts';
 import { within } from '../../../core/util/deadline.ts';
+import { STATUS } from '../../../core/wire/constants.ts';
 import { isLiving, type Member } from '../../members/member.ts';
 
 /** How long a member waits until the others have heard that it is leaving, ms. */
@@ -50,8 +52,8 @@ export class Leavers {
     while (this.#noticed.length > 0) this.#add(this.#noticed.pop() as string);
   }
 
-  onGone(name: string): void {
-    this.#leaving.delete(name);
+  onMemberChange({ name, status }: MemberInfo): void {
+    if (status > STATUS.suspect) this.#leaving.delete(name);
   }
 
   /** Tells the others to stop choosing this member in owners(). It still handles the messages that it has received. */

@@ -56,7 +56,7 @@ export class SendRouter {
     return queue.admit(message, () => this.#route(message));
   }
 
-  onMemberChange(name: string): void {
+  onMemberChange({ name }: { readonly name: string }): void {
     this.#withoutTcp.delete(name);
     this.#greeted.delete(name);
   }
