@@ -1,4 +1,4 @@
-import { fromHex, toHex } from './bytes.ts';
+import { fromHex } from './bytes.ts';
 import { parseText } from './parse.ts';
 
 /**
@@ -57,7 +57,9 @@ export function formatIp(ip: Uint8Array): string {
   if (ip.length === 4) return `${ip[0]}.${ip[1]}.${ip[2]}.${ip[3]}`;
   if (ip.length !== 16) return '';
   if (isMappedV4(ip)) return `::ffff:${ip.subarray(12).join('.')}`;
-  return canonicalV6(toHex(ip).replace(/.{4}\B/g, '$&:'));
+  const groups: number[] = [];
+  for (let i = 0; i < 16; i += 2) groups.push(((ip[i] as number) << 8) | (ip[i + 1] as number));
+  return compressGroups(groups);
 }
 
 /** The text that a socket of the operating system expects: mapped IPv4 becomes plain IPv4. */
@@ -111,15 +113,27 @@ function parseV4(text: string): Uint8Array | undefined {
 
 function parseV6(text: string): Uint8Array | undefined {
   const bare = text.split('%', 1)[0] as string;
-  if (!/^[\da-f:.]+$/i.test(bare) || !URL.canParse(`http://[${bare}]`)) return undefined;
-  const [head = [], tail = []] = canonicalV6(bare)
-    .split('::')
-    .map((half) => (half === '' ? [] : half.split(':')));
+  const url = `http://[${bare}]`;
+  if (!/^[\da-f:.]+$/i.test(bare) || !URL.canParse(url)) return undefined;
+  // URL writes an embedded IPv4 address as two groups.
+  const canonical = new URL(url).hostname.slice(1, -1);
+  const [head = [], tail = []] = canonical.split('::').map((half) => (half === '' ? [] : half.split(':')));
   const groups = [...head, ...new Array<string>(8 - head.length - tail.length).fill('0'), ...tail];
   return fromHex(groups.map((group) => group.padStart(4, '0')).join(''));
 }
 
-/** The shortest form of a valid IPv6 address (RFC 5952), which has only hexadecimal groups. */
-function canonicalV6(text: string): string {
-  return new URL(`http://[${text}]`).hostname.slice(1, -1);
+function compressGroups(groups: readonly number[]): string {
+  let bestStart = -1;
+  let bestLength = 1;
+  for (let i = 0; i < 8; i++) {
+    let length = 0;
+    while (i + length < 8 && groups[i + length] === 0) length++;
+    if (length > bestLength) {
+      bestStart = i;
+      bestLength = length;
+    }
+  }
+  const text = groups.map((group) => group.toString(16));
+  if (bestStart < 0) return text.join(':');
+  return `${text.slice(0, bestStart).join(':')}::${text.slice(bestStart + bestLength).join(':')}`;
 }
