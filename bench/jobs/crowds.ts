@@ -61,10 +61,10 @@ function startNames(count: number): Promise<string> {
 
 export async function crowdRows(): Promise<string[]> {
   const rows: string[] = [];
-  for (const backlog of [2, 100]) {
+  for (const backlog of [1, 100]) {
     const requests = (await requestsPerJob(backlog)).toFixed(1);
     rows.push(
-      `| requests for a job, with ${CROWD} busy workers and ${CROWD} senders of ${backlog} jobs each | ${requests} | | |`,
+      `| requests for a job, with ${CROWD} busy workers and ${CROWD} senders, ${backlog} in flight for each | ${requests} | | |`,
     );
   }
   for (const count of NAMES) {

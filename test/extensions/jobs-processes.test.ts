@@ -36,7 +36,7 @@ async function start() {
     return program;
   };
   const release = (name: string) => cluster.ask([name], '', { topic: 'release', timeoutMs: 60_000 });
-  return { cluster, folder, queue: jobs(cluster, 'q'), startWorker, release };
+  return { cluster, queue: jobs(cluster, 'q'), startWorker, release };
 }
 
 // Guarantee job-8
@@ -105,26 +105,3 @@ test('jobs through `import` and through `require` share one queue', async () => 
   expect(results.map(({ key }) => key)).toEqual([0, 1]);
   expect(results[0].id).not.toBe(results[1].id);
 });
-
-// Guarantee job-4
-test('a sender that computes for longer than a request may take, in each turn, gets its results', async () => {
-  const { cluster, folder, startWorker } = await start();
-  await startWorker('worker');
-  folder.write(
-    'sender.mjs',
-    `import { Cluster } from 'hearsay';
-    import { jobs } from 'hearsay/jobs';
-    const cluster = await Cluster.start({ bind: '127.0.0.1:0', seeds: [process.argv[2]], profile: 'lan' });
-    const queue = jobs(cluster, 'q');
-    await queue.submit({ key: 0 });
-    setImmediate(function compute() {
-      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 5200);
-      setImmediate(compute);
-    });
-    console.log('attempt', (await queue.submit({ key: 1 }, { attempts: 1 })).attempt);
-    process.exit();`,
-  );
-  const sender = folder.node(['sender.mjs', cluster.self.address]);
-  await sender.ended(110_000);
-  expect(sender.output).toContain('attempt 1');
-}, 120_000);

@@ -50,9 +50,9 @@ export class Channel implements Shared {
   }
 
   /** Resolves with undefined when this member has ended. A call that it refuses counts as an error of each member. */
-  ask(members: readonly string[], request: string): Promise<Answers | undefined> {
+  ask(members: readonly string[], request: string, timeoutMs = ASK_MS): Promise<Answers | undefined> {
     if (hasEnded(this.cluster)) return Promise.resolve(undefined);
-    return this.cluster.ask(members, request, { topic: this.topic, timeoutMs: ASK_MS }).catch((error: unknown) => {
+    return this.cluster.ask(members, request, { topic: this.topic, timeoutMs }).catch((error: unknown) => {
       if (this.cluster.isStopped) return undefined;
       const errors = new Map(members.map((name) => [name, errorMessage(error)]));
       return { answers: new Map(), errors, silent: [], unable: [] };

@@ -1,7 +1,7 @@
-import { nextTick } from 'node:process';
 import { type BackoffPolicy, backoffMs } from '../../core/util/backoff.ts';
 import { remoteError, textOfThrown } from '../../features/shards/remote-error.ts';
-import { type Channel, hasEnded } from './channel.ts';
+import { afterPromises } from './batched.ts';
+import { ASK_MS, type Channel, hasEnded } from './channel.ts';
 import { isOfferOf } from './directory.ts';
 import type { Job, JobQueue } from './job-queue.ts';
 import {
@@ -58,6 +58,7 @@ export interface PoolPort {
   /** The number of workers. */
   readonly size: number;
   planSearch(): void;
+  onQueueEmpty(): void;
   onChange(member: string): void;
   onLost(worker: RemoteWorker, loss: Loss): void;
 }
@@ -92,6 +93,9 @@ export class RemoteWorker {
   #sent: readonly Job[] | undefined;
   #hasEnded = false;
   #mustCheck = false;
+  /** True until the first request of the open poll has its answer. */
+  #isHeld = false;
+  #askMs = ASK_MS;
   /** Set during a pause. */
   #wake: (() => void) | undefined;
   /** Set while polls fail. */
@@ -116,6 +120,14 @@ export class RemoteWorker {
     if (solo === this.solo) return;
     this.solo = solo;
     if (solo !== SOLO.no || !this.isIdle) this.askForSlots();
+  }
+
+  /**
+   * Takes back a request for slots that is only a moment old. Such requests would take the turn of the jobs that do
+   * wait. An older one stays, because workers that are busy for so long will soon be needed again.
+   */
+  withdraw(): void {
+    if (this.#isHeld && this.isAsked && this.#jobs.size === 0) this.askForSlots();
   }
 
   /** The abort travels in the next poll, so that it is not lost and cannot overtake its job. */
@@ -161,6 +173,7 @@ export class RemoteWorker {
   /** Fills the offered slots, and waits for the next report. */
   async #poll(offer: number, isSoloOffer: boolean): Promise<void> {
     const { channel, queue, soloQueue, boot } = this.#sender;
+    const { clock } = channel.timers;
     const aborts = this.#aborts.splice(0, BATCH_MAX);
     const from = soloQueue.size > 0 && (isSoloOffer || this.#ignoresSolo) ? soloQueue : queue;
     // If this thread was blocked, the worker may have gone since its offer. Jobs sent there would lose an attempt.
@@ -173,6 +186,7 @@ export class RemoteWorker {
       if (job.settings.onStart) isUrgent = true;
     }
     if (from === soloQueue) this.#pool.planSearch();
+    else if (queue.size === 0) this.#pool.onQueueEmpty();
     this.isIdle = false;
     this.isAsked = queue.size > 0;
     const { want, solo } = this.#demand(isUrgent);
@@ -181,10 +195,15 @@ export class RemoteWorker {
     const poll = encodePoll({ boot, session: this.#session, turn, want, solo, isUrgent, isSolo, aborts }, sent);
     this.#sent = sent;
     for (let isFirst = true, failures = 0; this.#sent === sent; isFirst = false) {
+      const askedMs = clock.now();
       this.#mustCheck = false;
-      const outcome = await channel.ask([this.member], poll);
+      this.#isHeld = isFirst;
+      const outcome = await channel.ask([this.member], poll, this.#askMs);
+      // A thread that computes in long pieces runs its overdue timers before it reads, and would never get an answer.
+      this.#askMs = Math.max(ASK_MS, Math.ceil(2 * (clock.now() - askedMs)));
       // A late report can overtake the answer. A member that has ended rejects its jobs when it stops.
       if (this.#sent !== sent || !outcome) return;
+      this.#isHeld = false;
       const answer = outcome.answers.get(this.member);
       const report = answer && parseReport(answer);
       if (typeof report === 'object') return this.#onReport(report, sent);
@@ -199,7 +218,7 @@ export class RemoteWorker {
       if (!member || hasRestarted) return hasEnded(channel.cluster) ? undefined : this.#lose('gone');
       // A member that refuses a request has been reached, and a handler that blocks its thread is a job that runs long.
       if (report || outcome.errors.size > 0 || member.stalled) this.#endSilence();
-      else this.#cancelSilence ??= channel.timers.afterTicks(UNREACHABLE_MS, () => this.#lose('unreachable'));
+      else this.#cancelSilence ??= channel.timers.afterTicks(UNREACHABLE_MS, () => this.#onSilence());
       if (report) this.#onReached();
       failures = report ? 0 : failures + 1;
       if (!this.#mustCheck) await this.#pause(report ? this.#checkMs : backoffMs(POLL_AGAIN, failures, 0));
@@ -220,6 +239,11 @@ export class RemoteWorker {
         resolve(cancel());
       };
     });
+  }
+
+  #onSilence(): void {
+    this.#cancelSilence = undefined;
+    if (!this.#sender.channel.living(this.member)?.stalled) this.#lose('unreachable');
   }
 
   #endSilence(): void {
@@ -253,7 +277,7 @@ export class RemoteWorker {
       else sender.reject(job, this.#unsendable(value));
     }
     // The callers run first, so that their next jobs can use the offer.
-    nextTick(() => {
+    afterPromises(() => {
       if (this.#hasEnded) return;
       // The next poll also acknowledges the results, and gives unused slots back.
       if (results.length + offer + this.#jobs.size + sender.waiting > 0) return void this.#poll(offer, isSolo);

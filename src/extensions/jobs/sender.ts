@@ -154,7 +154,7 @@ export class Sender implements SenderPort {
       };
       this.queue.add(job);
       if (signal) this.#signals.add(signal, job);
-      this.pool.onSubmitted();
+      this.pool.planSearch();
     });
   }
 

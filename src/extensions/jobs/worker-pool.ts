@@ -34,9 +34,9 @@ export class WorkerPool implements PoolPort {
     return this.#workers.size;
   }
 
-  onSubmitted(): void {
-    if (this.#sender.queue.size === 1) this.#breadth = 1;
-    this.planSearch();
+  onQueueEmpty(): void {
+    if (this.#breadth > 1) for (const worker of this.#workers.values()) worker.withdraw();
+    this.#breadth = 1;
   }
 
   onJoin(member: string): void {
@@ -108,7 +108,10 @@ export class WorkerPool implements PoolPort {
       if (!worker.isAsked) unasked.push(worker);
     }
     this.#sender.setHasWorker(reachable > 0);
-    if (queue.size === 0) return;
+    if (queue.size === 0) {
+      this.onQueueEmpty();
+      return;
+    }
     for (const worker of unasked.splice(0, queue.size * this.#breadth - (reachable - unasked.length))) {
       this.#workers.delete(worker.member);
       this.#workers.set(worker.member, worker);

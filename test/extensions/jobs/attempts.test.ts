@@ -1,5 +1,5 @@
 // When an attempt is aborted, when it counts, and when it runs alone.
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { jobs } from '../../../src/extensions/jobs/index.ts';
 import { JobQueue } from '../../../src/extensions/jobs/job-queue.ts';
 import { UNCOUNTED_ATTEMPTS } from '../../../src/extensions/jobs/sender.ts';
@@ -218,6 +218,20 @@ test.each([
   // A new session makes the worker look for those that are over.
   expect(await outcomes([submit('t', 2), ...calls])).toEqual([2, 0, 1]);
   expect(runs).toHaveLength(3);
+});
+
+// Guarantee job-4
+test('a sender gets its result although its timers fire long before it reads an answer', async () => {
+  const { sim, delay, work, submit, outcomes } = startWorld(['s', 'a']);
+  work('a');
+  const ask = sim.cluster('s').ask.bind(sim.cluster('s'));
+  vi.spyOn(sim.cluster('s'), 'ask').mockImplementation(async (silent, data, options) => {
+    const outcome = await ask(silent, data, options);
+    // The simulator has no phases of the event loop, so this is one turn in which the sender computes.
+    await delay('s', 5200);
+    return options.timeoutMs > 5200 ? outcome : { ...outcome, answers: new Map(), silent };
+  });
+  expect(await outcomes([submit('s', 'job', 0, { attempts: 1 })], 30_000)).toEqual(['job']);
 });
 
 test('the jobs of two lost workers return to the queue in linear time', () => {

@@ -87,16 +87,19 @@ test('a report that is lost is sent again', async () => {
   expect(await outcomes([submit('s', 'job', 1000)], 1300)).toEqual(['job']);
 });
 
-test('twenty senders and twenty busy workers need at most five requests for a job', LONG, async () => {
+test.each([1, 30])('twenty senders of %i jobs each and twenty busy workers need few requests', LONG, async (count) => {
   const [senders, workers] = ['s', 'w'].map((kind) => upTo(20).map((i) => kind + i));
   const { sim, runs, work, submit } = startWorld([...senders, ...workers]);
   for (const name of workers) work(name);
-  for (const name of senders) for (const i of upTo(100)) void submit(name, i, 900 + 2 * i).catch(() => undefined);
+  const loop = async (name: string) => {
+    for (;;) await submit(name, 0, 500 + ((runs.length * 37) % 900));
+  };
+  for (const name of senders) for (const _ of upTo(count)) void loop(name);
   await sim.runAsync(3000);
   const asks = [...senders, ...workers].map((name) => vi.spyOn(sim.cluster(name), 'ask'));
   runs.length = 0;
   await sim.runAsync(20_000);
-  expect(runs.length).toBeGreaterThan(400);
+  expect(runs.length).toBeGreaterThan(350);
   expect(asks.flatMap(({ mock }) => mock.calls).length / runs.length).toBeLessThanOrEqual(5);
 });
 
