@@ -295,7 +295,7 @@ export function httpServerContract(name: string, choice: Pick<ListenOptions, 'se
       await ask(server, '/echo/a');
       expect(requests.map(({ caller }) => caller.hasGone)).toEqual([true, false, true, false, true, false]);
 
-      expect(await ask(server, '/reload', { method: 'PUT', ...withToken('new') })).toMatchObject({ text: 'true' });
+      expect(await ask(server, '/reload', { method: 'PUT', ...withToken('new') })).toMatchObject({ status: 200 });
       expect(await kept.end).toBe('ECONNRESET');
       local.response.destroy();
     });
