@@ -87,6 +87,15 @@ describe.for(SEEDS)('a mass start (seed %i)', SWEEP, (seed) => {
     },
   );
 
+  it('has no false death while the members that a newcomer knows are too busy to answer it', async () => {
+    const fleet = await beforeList(60);
+    const lists = vi.spyOn(JoinLists.prototype, 'tick').mockReturnValue();
+    fleet.sim.rule(({ to }) => (to === 'n59' ? 'drop' : undefined));
+    await fleet.sim.runAsync(8000);
+    lists.mockRestore();
+    expect(fleet.falseDeaths.filter((line) => line.startsWith('n59:'))).toEqual([]);
+  });
+
   // registry-4
   it('ends with all listing all when a zone is lost before its list, and returns', async () => {
     const fleet = await beforeList();

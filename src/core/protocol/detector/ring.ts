@@ -398,6 +398,6 @@ export class Ring {
   }
 
   #hasWork(nowMs: number): boolean {
-    return this.#context.members.count > 1 && this.#context.joinBurst.phase(nowMs) !== BURST.listAwaited;
+    return this.#context.members.count > 1 && !this.#context.joinBurst.accusesNobody(nowMs);
   }
 }

@@ -96,6 +96,14 @@ export class JoinBurst {
   }
 
   /**
+   * True while we await our join list, or the exchange that replaces it. We then know few members, and none of them
+   * sends us heartbeats, so we would take a busy one for dead.
+   */
+  accusesNobody(nowMs: number): boolean {
+    return this.isUnannounced && nowMs < this.expectedMs + SETTLING_MS;
+  }
+
+  /**
    * Call this when a state exchange has made us known to the cluster without a join list. The exchange partner now has
    * our state, and gossips about us.
    */
