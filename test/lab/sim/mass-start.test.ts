@@ -87,10 +87,14 @@ describe.for(SEEDS)('a mass start (seed %i)', SWEEP, (seed) => {
     },
   );
 
-  it('has no false death while the members that a newcomer knows are too busy to answer it', async () => {
+  it("has no false death while a newcomer's seed is too busy to answer, and its exchanges are late", async () => {
     const fleet = await beforeList(60);
     const lists = vi.spyOn(JoinLists.prototype, 'tick').mockReturnValue();
-    fleet.sim.rule(({ to }) => (to === 'n59' ? 'drop' : undefined));
+    const isBusy = (name: string): boolean => Number(name.slice(1)) % 4 === 0;
+    fleet.sim.rule(({ kind, from }) => {
+      const isLate = isBusy(from) || (kind === 'stream' && from === 'n59');
+      return isLate ? 'drop' : undefined;
+    });
     await fleet.sim.runAsync(8000);
     lists.mockRestore();
     expect(fleet.falseDeaths.filter((line) => line.startsWith('n59:'))).toEqual([]);
