@@ -1,15 +1,19 @@
-// The README's figures, copied from the generated tables of docs/performance.md. markers.mjs runs this script
-// after each write to that page, so one command updates both.
+// The README's figures, copied from the generated tables of the manual. markers.mjs runs this script after each write
+// to those, so one command updates both.
 import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
-import { writeBetween } from './markers.mjs';
+import { FIGURE_PAGES, writeBetween } from './markers.mjs';
+
+export function readFigures(): string {
+  return FIGURE_PAGES.map((path) => readFileSync(new URL(`../../${path}`, import.meta.url), 'utf8')).join('');
+}
 
 /** The README's table as lines of Markdown. Throws when `page` lacks a figure. */
 export function headlineFigures(page: string): string[] {
   const find = (section: string, pattern: RegExp): string[] => {
     const text = page.split(`<!-- ${section}:start -->`)[1]?.split(`<!-- ${section}:end -->`)[0];
     const match = text?.match(pattern);
-    if (!match) throw new Error(`expected ${pattern} in the section ${section} of docs/performance.md`);
+    if (!match) throw new Error(`expected ${pattern} in the section ${section} of the manual`);
     return match.slice(1);
   };
   /** The cells that follow a row's label. Of "median / worst" only the median is kept. */
@@ -41,6 +45,12 @@ export function headlineFigures(page: string): string[] {
     const [ours, theirs] = find('forming', new RegExp(`^\\| ${members} \\| [^|]* \\| (.*?) / (.*?) \\|`, 'm'));
     return [`time until ${members} members that start at once know each other`, `${ours} s`, memberlist(`${theirs} s`)];
   };
+  const [founding] = cells('founding-sockets', 'from the first start until all list all: time / CPU');
+  /** The lowest and the highest speedup of these kernels. */
+  const speedups = (...kernels: string[]): string => {
+    const all = kernels.flatMap((kernel) => cells('kernels', kernel).map(Number.parseFloat));
+    return `${Math.min(...all)} to ${Math.max(...all)} times as fast`;
+  };
   const rows = [
     [
       'time to detect 1 of 5 processes failing, median',
@@ -48,7 +58,10 @@ export function headlineFigures(page: string): string[] {
       memberlist(ms(cells('detection', '1 of 5')[2])),
     ],
     silent('1 of 1,000'),
+    silent('1 of 10,000'),
     forming('1,000'),
+    ['the same in three zones, until all list the service instance of each', `${founding} s`, ''],
+    ['digests and deltas in C++', speedups('digest', 'delta'), 'the same in TypeScript'],
     ['idle CPU time per second, membership only', idle('hearsay'), memberlist(idle('memberlist'))],
     pubsub('100 B to all', '100 B'),
     pubsub('16 kB to all', '16,000 B'),
@@ -65,7 +78,5 @@ export function headlineFigures(page: string): string[] {
   ];
 }
 
-if (process.argv[1] === fileURLToPath(import.meta.url)) {
-  const page = readFileSync(new URL('../../docs/performance.md', import.meta.url), 'utf8');
-  writeBetween('README.md', 'figures', headlineFigures(page));
-}
+if (process.argv[1] === fileURLToPath(import.meta.url))
+  writeBetween('README.md', 'figures', headlineFigures(readFigures()));

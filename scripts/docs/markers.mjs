@@ -25,13 +25,15 @@ export function withoutKnownMachine(document, text) {
   return document.split('<!--')[0].includes(MACHINE) ? text.replace(`${MACHINE}. `, '') : text;
 }
 
-/** Puts `lines` between the markers of a file of the repository. The README follows docs/performance.md. */
+export const FIGURE_PAGES = ['docs/performance.md', 'docs/internals/figures.md'];
+
+/** Puts `lines` between the markers of a file of the repository. The README follows FIGURE_PAGES. */
 export function writeBetween(file, name, lines) {
   const path = `${root}${file}`;
   const document = readFileSync(path, 'utf8');
   writeFileSync(path, insertBetweenMarkers(document, name, withoutKnownMachine(document, lines.join('\n'))));
   // In a child process, because that script imports this one.
-  if (file === 'docs/performance.md') execFileSync('scripts/run', ['scripts/docs/headline-figures.ts'], { cwd: root });
+  if (FIGURE_PAGES.includes(file)) execFileSync('scripts/run', ['scripts/docs/headline-figures.ts'], { cwd: root });
 }
 
 /** The measured commit, with "-dirty" when files other than pages were changed: an earlier run writes those. */

@@ -1,11 +1,11 @@
 import { expect, test } from 'vitest';
-import { headlineFigures } from '../../scripts/docs/headline-figures.ts';
+import { headlineFigures, readFigures } from '../../scripts/docs/headline-figures.ts';
 import { methodLine, withoutKnownMachine } from '../../scripts/docs/markers.mjs';
 import { readText } from '../helpers/files.ts';
 
-const page = readText('docs/performance.md');
+const page = readFigures();
 
-test("the README's figures are those of docs/performance.md", () => {
+test("the README's figures are those of the manual", () => {
   const table = /<!-- figures:start -->(.*)<!-- figures:end -->/s.exec(readText('README.md'))?.[1];
   expect(table?.trim().split('\n')).toEqual(headlineFigures(page));
 });
