@@ -87,6 +87,19 @@ describe.for(SEEDS)('a mass start (seed %i)', SWEEP, (seed) => {
     },
   );
 
+  it("has no false death while a newcomer's seed is too busy to answer, and its exchanges are late", async () => {
+    const fleet = await beforeList(60);
+    const lists = vi.spyOn(JoinLists.prototype, 'tick').mockReturnValue();
+    const isBusy = (name: string): boolean => Number(name.slice(1)) % 4 === 0;
+    fleet.sim.rule(({ kind, from }) => {
+      const isLate = isBusy(from) || (kind === 'stream' && from === 'n59');
+      return isLate ? 'drop' : undefined;
+    });
+    await fleet.sim.runAsync(8000);
+    lists.mockRestore();
+    expect(fleet.falseDeaths.filter((line) => line.startsWith('n59:'))).toEqual([]);
+  });
+
   // registry-4
   it('ends with all listing all when a zone is lost before its list, and returns', async () => {
     const fleet = await beforeList();

@@ -399,6 +399,6 @@ export class Ring {
   }
 
   #hasWork(nowMs: number): boolean {
-    return this.#context.members.count > 1 && this.#context.joinBurst.phase(nowMs) !== BURST.listAwaited;
+    return this.#context.members.count > 1 && !this.#context.joinBurst.accusesNobody(nowMs);
   }
 }
