@@ -4,3 +4,4 @@ export function writeBetween(file: string, name: string, lines: readonly string[
 export function commit(): string;
 export function originLine(command: string): string;
 export function methodLine(command: string): string;
+export const FIGURE_PAGES: readonly string[];

@@ -193,6 +193,7 @@ const EXCEPTIONS: Readonly<Record<string, readonly string[]>> = {
   'src/features/maps/replication/exchange/packing.ts': ['node:zlib'],
   // Jobs carry headers and thrown errors as shards do. Those files have only pure functions.
   'src/extensions/jobs/wire.ts': ['../../features/shards/messages.ts'],
+  'src/extensions/jobs/worker.ts': ['../../features/shards/remote-error.ts'],
   'src/extensions/jobs/run.ts': ['../../features/shards/remote-error.ts'],
   'src/extensions/jobs/remote-worker.ts': ['../../features/shards/remote-error.ts'],
   // Shows which profile its Cluster chooses.
