@@ -7,6 +7,7 @@ import { rethrow } from '../../../core/util/error-helpers.ts';
 import { errorMessage } from '../../../core/util/error-message.ts';
 import { HearsayError } from '../../../core/util/errors.ts';
 import { AS_IS, MS } from '../../../core/util/options.ts';
+import { textOfThrown } from '../../../core/util/thrown-value.ts';
 import { callLayer, type LayerCaller } from '../../../features/layers/call.ts';
 import { REQUESTS_UNANSWERED_MAX } from '../../../features/layers/messages/answers.ts';
 import { OUTCOME, REQUEST_BYTES_MAX, REQUEST_KIND } from '../../../features/layers/messages/requests.ts';
@@ -239,7 +240,7 @@ export class Requests {
       if (data.length <= REQUEST_BYTES_MAX) return { outcome: OUTCOME.answer, data };
       return failed(`answer: expected at most ${REQUEST_BYTES_MAX} bytes, got ${data.length}`);
     } catch (error) {
-      return failed(errorMessage(error));
+      return failed(textOfThrown(error));
     } finally {
       this.#open--;
     }

@@ -1,8 +1,8 @@
 import type { HostPort } from '../../../core/util/actor-hooks.ts';
-import { errorMessage } from '../../../core/util/error-message.ts';
+import { textOfThrown } from '../../../core/util/thrown-value.ts';
 import type { AlarmStats } from '../../../index.ts';
 import type { Effect } from '../invoke.ts';
-import { describeCall, Refusal } from '../wire.ts';
+import { describeCall } from '../wire.ts';
 
 /**
  * An alarm is reported as overdue when it is this late, ms. With the default `timeoutMs`, running a handler and
@@ -45,7 +45,7 @@ export class AlarmMonitor {
   }
 
   onFailure(key: string, dueAt: number, { error, attempt }: NonNullable<Effect['failure']>): void {
-    const text = `${describeCall('alarm', key)} failed in attempt ${attempt}: ${messageOf(error)}`;
+    const text = `${describeCall('alarm', key)} failed in attempt ${attempt}: ${textOfThrown(error)}`;
     const shownUntil = dueAt + RETRY_SHOWN_MS;
     this.#failed++;
     if (shownUntil > this.#failure.shownUntil) this.#failure = { text, shownUntil };
@@ -60,8 +60,4 @@ export class AlarmMonitor {
 
 function overdueText(overdueMs: number): string {
   return `an alarm is ${Math.floor(overdueMs / 1000)} s overdue`;
-}
-
-function messageOf(error: unknown): string {
-  return error instanceof Refusal ? error.message : errorMessage(error);
 }
