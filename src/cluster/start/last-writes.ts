@@ -1,16 +1,18 @@
+import { sharedState } from '../../core/util/shared-state.ts';
+
 /** How long an exit waits for the engines' threads, ms. They give up earlier, unless they are stuck. */
 const EXIT_MS = 2000;
 
 /** Sends what a member still holds. A result is a flag, which the engine's thread sets when it has finished that. */
 type SendLast = () => Int32Array | undefined;
 
-const members = new Set<SendLast>();
+const { members, onExit } = sharedState('lastWrites', () => ({ members: new Set<SendLast>(), onExit: finishWrites }));
 
 /** Calls `sendLast` when the process exits, and makes the exit wait for it. Returns a function that undoes this. */
 export function sendAtExit(sendLast: SendLast): () => void {
-  if (members.add(sendLast).size === 1) process.on('exit', finishWrites);
+  if (members.add(sendLast).size === 1) process.on('exit', onExit);
   return () => {
-    if (members.delete(sendLast) && members.size === 0) process.off('exit', finishWrites);
+    if (members.delete(sendLast) && members.size === 0) process.off('exit', onExit);
   };
 }
 

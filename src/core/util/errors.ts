@@ -1,3 +1,4 @@
+import { shareInstances } from './shared-state.ts';
 import type { WARNING_CODES } from './warning-codes.ts';
 
 /**
@@ -75,3 +76,4 @@ export class HearsayError extends Error {
     this.code = code;
   }
 }
+shareInstances(HearsayError, 'HearsayError');

@@ -1,4 +1,5 @@
 import { HearsayError } from '../../core/util/errors.ts';
+import { shareInstances } from '../../core/util/shared-state.ts';
 
 /**
  * An actor's method throws this error to refuse a call as an ordinary result: the state is unchanged, nothing is
@@ -17,10 +18,9 @@ export class CallRefused extends HearsayError {
     this.fields = fields;
   }
 }
+shareInstances(CallRefused, 'CallRefused');
 
-/**
- * Recognizes a CallRefused without `instanceof`, because a process may load both the ES module and the CommonJS one.
- */
+/** Also recognizes a refusal that has reached this method through a job or a shard, and so has lost its class. */
 export function isCallRefused(error: unknown): error is CallRefused {
   return (error as CallRefused | undefined)?.code === 'ERR_CALL_REFUSED';
 }

@@ -2,6 +2,7 @@
 // confirmed the state that the method has read (the output gate). The call also carries the chain of methods that wait
 // for it, so that call cycles can be detected.
 import { AsyncLocalStorage } from 'node:async_hooks';
+import { sharedState } from '../../core/util/shared-state.ts';
 import type { Run } from './run.ts';
 import type { Frame } from './wire.ts';
 
@@ -10,7 +11,7 @@ const NONE: readonly Frame[] = [];
  * Holds the current Run (one execution of an actor method) across `await`. Synchronous methods bypass it, because the
  * first use of an AsyncLocalStorage slows down all promises of the process.
  */
-const storage = new AsyncLocalStorage<Run>();
+const storage = sharedState('runs', () => new AsyncLocalStorage<Run>());
 /** The functions that are not declared `async`, but are known to have returned a promise. */
 const returnsPromise = new WeakSet<object>();
 /**
@@ -18,11 +19,11 @@ const returnsPromise = new WeakSet<object>();
  * call that they make after an `await` cannot be traced back to them. Any outgoing call might come from one of these
  * runs, so outputGate() makes it wait until the states of all of them are confirmed.
  */
-const untracked = new Set<Run>();
-let synchronous: Run | undefined;
+const untracked = sharedState('untrackedRuns', () => new Set<Run>());
+const synchronous = sharedState<{ run?: Run | undefined }>('synchronousRun', () => ({}));
 
 export function currentChain(): readonly Frame[] {
-  const run = synchronous ?? storage.getStore();
+  const run = synchronous.run ?? storage.getStore();
   return run && !run.isOver ? run.chain : NONE;
 }
 
@@ -31,11 +32,11 @@ export function currentChain(): readonly Frame[] {
  * the calling method's state was not confirmed, and the call must then not be made.
  */
 export function outputGate(): Promise<unknown> | undefined {
-  const run = synchronous ?? storage.getStore();
+  const run = synchronous.run ?? storage.getStore();
   // Forget the method executions in `untracked` that are over. Every outgoing call waits for that set, so a method that
   // hangs beyond its timeout would otherwise hold up all calls of the process.
   for (const one of untracked) if (one.isOver) untracked.delete(one);
-  if (synchronous || untracked.size === 0) return run?.isHeld ? run.confirmed() : undefined;
+  if (synchronous.run || untracked.size === 0) return run?.isHeld ? run.confirmed() : undefined;
   return Promise.all([run, ...untracked].map((one) => one?.isHeld && one.confirmed()));
 }
 
@@ -46,8 +47,8 @@ export function outputGate(): Promise<unknown> | undefined {
  */
 export function runInScope(run: Run, method: object, isAlarm: boolean, call: () => unknown): unknown {
   const isAsync = isAlarm || returnsPromise.has(method) || Symbol.toStringTag in method;
-  const outer = synchronous;
-  synchronous = run;
+  const outer = synchronous.run;
+  synchronous.run = run;
   try {
     const result = isAsync ? storage.run(run, call) : call();
     if (!isThenable(result)) return result;
@@ -61,7 +62,7 @@ export function runInScope(run: Run, method: object, isAlarm: boolean, call: () 
       untracked.delete(run);
     });
   } finally {
-    synchronous = outer;
+    synchronous.run = outer;
   }
 }
 

@@ -1,6 +1,7 @@
 /** `hearsay/socket.io`: a Socket.IO adapter without a broker (docs/recipes.md). */
 import type { Adapter } from 'socket.io-adapter';
 import { unknownKeys } from '../../core/util/misspelling.ts';
+import { sharedState } from '../../core/util/shared-state.ts';
 import { type Cluster, HearsayError, type Logger } from '../../index.ts';
 import { HearsayAdapter, type Namespace } from './adapter.ts';
 import { Bus } from './bus.ts';
@@ -19,7 +20,10 @@ export interface AdapterOptions {
 }
 
 /** The open buses of each cluster, by topic, and the Socket.IO server that each belongs to. */
-const buses = new WeakMap<Cluster, Map<string, { readonly server: object; readonly bus: Bus }>>();
+const buses = sharedState(
+  'buses',
+  () => new WeakMap<Cluster, Map<string, { readonly server: object; readonly bus: Bus }>>(),
+);
 
 /**
  * Connects the Socket.IO servers of a cluster: `io.adapter(createAdapter(cluster))`. Throws

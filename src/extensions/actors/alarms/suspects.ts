@@ -1,4 +1,5 @@
 import { assert } from '../../../core/util/assert.ts';
+import { sharedState } from '../../../core/util/shared-state.ts';
 import type { ShardClock } from '../../../index.ts';
 
 /**
@@ -35,7 +36,7 @@ export interface RunningAttempt {
  * turns until one has. Alarms without a crash do not wait for a suspect, and do not count as its company.
  */
 export class Suspects {
-  static readonly #byMember = new WeakMap<object, Suspects>();
+  static readonly #byMember = sharedState('suspects', () => new WeakMap<object, Suspects>());
   /** Set while the store may still blame an attempt that is no longer alone. */
   unblaming: Promise<void> | undefined;
   readonly #clock: ShardClock;

@@ -1,4 +1,5 @@
 // Takes connections from the program's pool, and tells from an error whether the statement may have been committed.
+import { sharedState } from '../../../core/util/shared-state.ts';
 
 /** The part of a `pg` Pool that the store needs. A PGlite instance has it too. */
 export interface PostgresPool {
@@ -63,7 +64,7 @@ export const CHECK_TABLES = `DO $$ BEGIN
  * `connectionTimeoutMillis` a pool keeps it for ever. More of them than the pool's size cannot all be connecting, so one
  * is still in the pool's queue, and a further request would only wait behind it.
  */
-const overdueRequests = new WeakMap<PostgresPool, number>();
+const overdueRequests = sharedState('overdueRequests', () => new WeakMap<PostgresPool, number>());
 
 export function poolSize(pool: PostgresPool): number {
   return (pool as LendingPool).options?.max ?? POOL_SIZE;

@@ -1,4 +1,5 @@
 import { Prng } from '../../../core/util/prng.ts';
+import { sharedState } from '../../../core/util/shared-state.ts';
 
 /** One-way delay of a packet, ms. */
 export type LatencyModel =
@@ -74,7 +75,7 @@ export type Verdict = 'pass' | 'drop' | { readonly delayMs: number };
 export type Rule = (hop: Hop, random: Prng) => Verdict | undefined;
 
 /** The rules that partition() has made. */
-const CUTS = new WeakSet<Rule>();
+const CUTS = sharedState('cuts', () => new WeakSet<Rule>());
 
 /** Reordered packets take up to this many times the usual delay. */
 const REORDER_FACTOR = 10;
