@@ -24,7 +24,7 @@ const UNITS = [
 const SEPARATE = [
   'test/agent/http/node-server.test.ts',
   'test/cluster/{handover,launch,thread-time}.test.ts',
-  'test/house/{recipes,recipe-faults}.test.ts',
+  'test/house/{recipes,recipe-faults,recipe-inputs}.test.ts',
   'test/core/native/memory.test.ts',
   'test/features/registry/fetch.test.ts',
   'test/core/transport/proc-drops.test.ts',

@@ -8,7 +8,7 @@ import { readText } from '../helpers/files.ts';
 import { LONG, LONG_SWEEP } from '../helpers/long.ts';
 import { SWEEP, sweep } from '../helpers/sweep.ts';
 import { recipeLoader } from './recipe-loader.ts';
-import { FAULTS, PAUSE_MS, play } from './recipe-play.ts';
+import { FAULTS, PAUSE_MS, play, simulate } from './recipe-play.ts';
 
 const load = recipeLoader();
 const SEEDS = sweep([1], [1, 2, 3]);
@@ -70,22 +70,25 @@ describe.each(FAULTS)('under %s', SWEEP, (fault) => {
   });
 
   test.each(SEEDS)('only a cache that was paused keeps an invalidated key, briefly (seed %i)', LONG, async (seed) => {
-    const { invalidator } = await load('cache.ts');
+    const { cache } = await load('cache.ts');
     const invalidated = [];
     const stale = [];
+    const changed = new Set();
     let [count, slowestMs] = [0, 0];
     await play(
       fault,
       { seed },
-      (cluster, sim) => {
-        const cache = new Set(Array.from({ length: 500 }, (_, i) => `k${count + i}`));
-        return { cache, sim, invalidate: invalidator(cluster, cache) };
+      async (cluster, sim) => {
+        const opened = await cache(cluster, 'cache', async (key) => changed.has(key), 600_000);
+        for (let i = 0; i < 500; i++) await opened.get(`k${count + i}`);
+        return { ...opened, sim };
       },
       (running, ms) => {
-        for (const [name, { cache }] of running)
-          if (invalidated.some((key) => cache.has(key))) stale.push({ name, ms });
+        for (const [name, { get }] of running)
+          for (const key of invalidated) void get(key).then((isNew) => isNew || stale.push({ name, ms }));
         const { sim, invalidate } = [...running].findLast(([name]) => name !== 'n0')[1];
         const [key, beganMs] = [`k${count++}`, sim.nowMs];
+        changed.add(key);
         void invalidate(key).then(() => {
           invalidated.push(key);
           slowestMs = Math.max(slowestMs, sim.nowMs - beganMs);
@@ -97,24 +100,26 @@ describe.each(FAULTS)('under %s', SWEEP, (fault) => {
     expect(stale.filter(({ name, ms }) => name !== 'n0' || ms < PAUSE_MS || ms > PAUSE_MS + 1500)).toEqual([]);
   });
 
-  test.each(SEEDS)('the rate limit lets only the keys of a failed process through (seed %i)', LONG, async (seed) => {
+  test.each(SEEDS)('the rate limit allows more only for the keys of a failed process (seed %i)', LONG, async (seed) => {
     const { rateLimiter } = await load('limit.ts');
-    const keys = Array.from({ length: 12 }, (_, i) => `k${i}`);
-    const allowed = [];
+    const allowed = new Map(Array.from({ length: 12 }, (_, i) => [`k${i}`, 0]));
+    // Two processes use the limit up together before the fault, and neither does so alone.
+    const limit = 12;
     await play(
       fault,
       { seed },
-      (cluster) => rateLimiter(cluster, 1, 600_000),
-      (running, ms) => {
-        const isAllowed = [...running].findLast(([name]) => name !== 'n0')[1];
-        for (const key of keys) void isAllowed(key).then((yes) => yes && ms >= -500 && allowed.push({ key, ms }));
+      (cluster) => rateLimiter(cluster, 'api', limit, 600_000),
+      (running) => {
+        for (const take of [...running.values()].slice(-2))
+          for (const key of allowed.keys())
+            void take(key).then(({ isAllowed }) => isAllowed && allowed.set(key, allowed.get(key) + 1));
       },
     );
-    const affected = new Set(allowed.map(({ key }) => key)).size;
-    if (fault === 'a deploy') return expect(allowed).toEqual([]);
-    expect(affected).toBeGreaterThan(0);
-    expect(affected).toBeLessThan(keys.length);
-    expect(last(allowed.map(({ ms }) => ms))).toBeLessThan(noticeMs(fault) + (fault === 'kill -9' ? 0 : 1000));
+    const counts = [...allowed.values()];
+    expect(Math.min(...counts)).toBe(limit);
+    if (fault === 'a deploy') expect(Math.max(...counts)).toBe(limit);
+    else expect(Math.max(...counts)).toBeGreaterThan(limit);
+    expect(Math.max(...counts)).toBeLessThanOrEqual(2 * limit);
   });
 
   test.each(SEEDS)('presence lists the users of the processes that run (seed %i)', LONG, async (seed) => {
@@ -260,22 +265,21 @@ describe('a deploy of cron', () => {
 });
 
 test('after a partition, neither side keeps a key that the other has invalidated', async () => {
-  const { invalidator } = await load('cache.ts');
-  const sim = new Simulation({ seed: 1 });
-  const names = ['a', 'b', 'c'];
-  for (const name of names) sim.addNode(name);
-  sim.joinAll();
-  const caches = names.map(() => new Set());
-  const invalidators = names.map((name, i) => invalidator(sim.cluster(name), caches[i]));
+  const { cache } = await load('cache.ts');
+  const { sim, clusters } = simulate();
+  let stored = 'old';
+  const caches = await Promise.all(clusters.map((cluster) => cache(cluster, 'cache', async () => stored)));
+  const read = () => Promise.all(caches.flatMap(({ get }) => [get('x'), get('y')]));
   await sim.runAsync(3000);
   let isCut = true;
-  sim.rule(({ from, to }) => (isCut && (from === 'c') !== (to === 'c') ? 'drop' : undefined));
+  sim.rule(({ from, to }) => (isCut && (from === 'n2') !== (to === 'n2') ? 'drop' : undefined));
   await sim.runAsync(10_000);
-  for (const cache of caches) cache.add('x').add('y');
-  await Promise.all([invalidators[0]('x'), invalidators[2]('y')]);
+  await read();
+  stored = 'new';
+  await Promise.all([caches[0].invalidate('x'), caches[2].invalidate('y')]);
   await sim.runAsync(10_000);
-  expect(caches[0]).toContain('y');
+  expect(await caches[0].get('y')).toBe('old');
   isCut = false;
   await sim.runAsync(6000);
-  expect(caches.flatMap((cache) => [...cache])).toEqual([]);
+  expect(new Set(await read())).toEqual(new Set(['new']));
 });

@@ -5,6 +5,14 @@ export const FAULTS = ['a deploy', 'kill -9', 'a pause', 'a dead machine'];
 export const PAUSE_MS = 8000;
 const STEP_MS = 100;
 
+/** Three members that know each other. */
+export function simulate() {
+  const sim = new Simulation({ seed: 1 });
+  const names = sim.addNodes(3).map(({ name }) => name);
+  sim.joinAll();
+  return { sim, clusters: names.map((name) => sim.cluster(name)) };
+}
+
 /**
  * Three processes run `open()`. Then the fault hits `victim()`, or a deploy replaces all three. From shortly before the
  * fault until well after it, `step(running, ms)` gets what `open()` returned for each process that runs, by name,

@@ -1,31 +1,11 @@
 // The modules of docs/recipes.md that need no other package, as printed, against the built package.
 import { memoryStore } from 'hearsay/actors';
-import { Simulation } from 'hearsay/sim';
 import { expect, onTestFinished, test } from 'vitest';
 import { LONG } from '../helpers/long.ts';
 import { recipeLoader } from './recipe-loader.ts';
+import { simulate } from './recipe-play.ts';
 
 const load = recipeLoader();
-
-function simulate() {
-  const sim = new Simulation({ seed: 1 });
-  const names = sim.addNodes(3).map(({ name }) => name);
-  sim.joinAll();
-  return { sim, clusters: names.map((name) => sim.cluster(name)) };
-}
-
-test('the rate limit counts the requests of all members, per key and window', LONG, async () => {
-  const { rateLimiter } = await load('limit.ts');
-  const { sim, clusters } = simulate();
-  const limiters = clusters.map((cluster) => rateLimiter(cluster, 4, 5000));
-  await sim.runAsync(3000);
-  const allowed = [];
-  for (const isAllowed of [...limiters, ...limiters]) allowed.push(await isAllowed('ada'));
-  expect(allowed).toEqual([true, true, true, true, false, false]);
-  expect(await limiters[0]('bob')).toBe(true);
-  await sim.runAsync(5000);
-  expect(await limiters[0]('ada')).toBe(true);
-});
 
 test('presence follows connections, a partition and a crash', LONG, async () => {
   const { presence } = await load('presence.ts');

@@ -26,12 +26,12 @@ const REOPEN = { firstMs: RETRY_MS, maxMs: 1800 };
 const SERIES_MS = 20_000;
 /** After `gain` has failed this many times in a row, this host counts as failing and leaves shards to other hosts. */
 const FAILURES_MAX = 3;
-/** A job that has run for this long resets its count of consecutive failures, ms. */
-const JOB_WORKED_MS = 300_000;
+/** A task that has run for this long resets its count of consecutive failures, ms. */
+const TASK_WORKED_MS = 300_000;
 
-/** The callbacks of a host. With `isJob`, the promise of `gain` settles when the job ends, not when the shard opens. */
+/** The callbacks of a host. With `isTask`, the promise of `gain` settles when the task ends, not when the shard opens. */
 export type Callbacks = Pick<FencedOptions, 'answer' | 'lose' | 'merge' | 'onLoss'> &
-  Resolved<Pick<FencedOptions, 'gain'>> & { readonly isJob: boolean; readonly [ACTOR_HOOKS]?: HostHooks };
+  Resolved<Pick<FencedOptions, 'gain'>> & { readonly isTask: boolean; readonly [ACTOR_HOOKS]?: HostHooks };
 
 /** What copies need from their host. */
 export interface CopyPort {
@@ -126,7 +126,7 @@ export class Copy {
 export class Copies {
   /** The shards that this host will not claim again until their retry delay has passed. */
   readonly abandoned = new Set<number>();
-  /** The number of consecutive failures of the `gain` callback, or of the job that it runs. */
+  /** The number of consecutive failures of the `gain` callback, or of the task that it runs. */
   failures = 0;
   /** The number of `onLoss` callbacks still running. A drain waits for them, because the process may then exit. */
   pendingLosses = 0;
@@ -205,7 +205,7 @@ export class Copies {
 
   /** Discards the copy's state and reports the loss. The copy itself is kept. */
   loseState(copy: Copy): void {
-    if (this.#callbacks.isJob) this.#context.counters.dropped++;
+    if (this.#callbacks.isTask) this.#context.counters.dropped++;
     else this.reportLoss({ id: copy.id, reason: 'fault', state: copy.state });
     copy.state = undefined;
     copy.isStateLost = true;
@@ -279,7 +279,7 @@ export class Copies {
    */
   async open(copy: Copy): Promise<boolean> {
     assert(copy.isBusy && copy.phase === 'packed', 'a copy is opened by its task, and only when it is packed');
-    const { gain, lose, isJob } = this.#callbacks;
+    const { gain, lose, isTask } = this.#callbacks;
     const abort = new AbortController();
     const activation: Activation = {
       abort,
@@ -307,7 +307,7 @@ export class Copies {
     try {
       const token = fencingToken(copy.epoch);
       gained = gain({ id: copy.id, state: copy.state?.slice(), signal: abort.signal, abandon, token });
-      if (isJob) activation.value = this.#watch(copy, gained, abort.signal, abandon);
+      if (isTask) activation.value = this.#watch(copy, gained, abort.signal, abandon);
       else activation.value = await this.#within(CALLBACK_MS, gained);
     } catch (error) {
       copy.phase = 'packed';
@@ -322,7 +322,7 @@ export class Copies {
       return false;
     }
     if (!this.has(copy)) return false;
-    if (!isJob) this.failures = 0;
+    if (!isTask) this.failures = 0;
     copy.phase = 'open';
     copy.state = undefined;
     copy.isStateLost = false;
@@ -359,10 +359,10 @@ export class Copies {
     activation.abort.abort();
     if (!this.has(copy)) return;
     try {
-      const { lose, isJob } = this.#callbacks;
-      copy.state = bytesIn(await this.#within(CALLBACK_MS, isJob ? activation.value : lose?.(activation.value)));
+      const { lose, isTask } = this.#callbacks;
+      copy.state = bytesIn(await this.#within(CALLBACK_MS, isTask ? activation.value : lose?.(activation.value)));
     } catch (error) {
-      this.#fault(copy, this.#callbacks.isJob ? 'the job' : 'lose', error);
+      this.#fault(copy, this.#callbacks.isTask ? 'the task' : 'lose', error);
       if (this.has(copy)) this.loseState(copy);
     }
     copy.phase = 'packed';
@@ -459,16 +459,16 @@ export class Copies {
     });
   }
 
-  /** Resolves when a job has ended. A job that fails before it is aborted is started again. */
-  async #watch(copy: Copy, job: unknown, signal: AbortSignal, abandon: () => void): Promise<void> {
+  /** Resolves when a task has ended. A task that fails before it is aborted is started again. */
+  async #watch(copy: Copy, task: unknown, signal: AbortSignal, abandon: () => void): Promise<void> {
     const { clock } = this.#context;
     const beganMs = clock.now();
     try {
-      await job;
+      await task;
     } catch (error) {
       if (signal.aborted) return;
-      this.failures = clock.now() - beganMs < JOB_WORKED_MS ? this.failures + 1 : 1;
-      this.#fault(copy, 'the job', error);
+      this.failures = clock.now() - beganMs < TASK_WORKED_MS ? this.failures + 1 : 1;
+      this.#fault(copy, 'the task', error);
       abandon();
     }
   }

@@ -95,10 +95,10 @@ export class ShardHost {
       },
       // Says whether another host may have taken over this host's shards while its lease is unconfirmed. With a given
       // quorum, that is always assumed. Otherwise more is required, because a short block of the event loop lets the
-      // lease lapse too: this is a job, the host was away for `takeoverMs`, and there is another host to take over.
+      // lease lapse too: this is a task, the host was away for `takeoverMs`, and there is another host to take over.
       mayBeReplaced: () =>
         !presence.isConfirmed &&
-        ((quorum !== 'half' && quorum > 1) || (callbacks.isJob && presence.absenceMs >= takeoverMs && !this.isLast)),
+        ((quorum !== 'half' && quorum > 1) || (callbacks.isTask && presence.absenceMs >= takeoverMs && !this.isLast)),
     });
     const lease: Lease = new Lease(
       context,

@@ -130,7 +130,7 @@ export interface SingletonOptions<S = unknown> {
 /** Options of `cluster.singleton()`. */
 export interface FencedOptions<S = unknown> extends Omit<SingletonOptions<S>, 'gain'> {
   /**
-   * Opens the singleton. If neither `answer` nor `lose` is given, the singleton is a background job, and `gain` runs
+   * Opens the singleton. If neither `answer` nor `lose` is given, the singleton is a background task, and `gain` runs
    * it. A member without `gain` only makes calls.
    */
   readonly gain?: ((gain: FencedGain) => Awaitable<S>) | undefined;

@@ -373,7 +373,7 @@ describe('singletons', () => {
     await sim.runAsync(20_000);
     await sim.cluster('n0').leave();
     expect(story).toEqual(['n0 starts', 'n0 starts', 'n0 ends', 'n1 starts']);
-    expect(warnings).toEqual([expect.stringMatching(/HEARSAY_SHARD_FAULT job: the job failed .*no database/)]);
+    expect(warnings).toEqual([expect.stringMatching(/HEARSAY_SHARD_FAULT job: the task failed .*no database/)]);
   });
 });
 

@@ -70,7 +70,7 @@ export class ClusterShards {
   readonly #cluster: ShardsCluster;
   readonly #links: MemberCalls;
   readonly #clock: Clock;
-  readonly #warn: Warn;
+  #warn: Warn;
   readonly #groupsClass: () => typeof Groups;
   readonly #opened = new Map<string, Shards | Singleton>();
   readonly #interceptors = new Interceptors();
@@ -181,7 +181,9 @@ export class ClusterShards {
     this.#groups?.stop();
   }
 
+  /** A simulated process has crashed. Callbacks that fail on their aborted signals cause no warning. */
   abortAll(): void {
+    this.#warn = () => {};
     for (const { host } of this.#openGroups) host?.copies.abortAll();
   }
 
@@ -230,7 +232,7 @@ export class ClusterShards {
         quorum: isCounted ? 'half' : (quorum ?? 1),
         takeoverMs,
         minUptimeMs,
-        callbacks: { ...callbacks, isJob: isStateless && !answer } as Callbacks,
+        callbacks: { ...callbacks, isTask: isStateless && !answer } as Callbacks,
       });
       if (lose) this.#stateful.push(host);
       if (isCounted) this.#counted.push(host);
@@ -275,7 +277,7 @@ export class ClusterShards {
         return member && isLiving(member) && this.#isInLostZone(member) ? 'zoneLost' : 'silent';
       },
       hasEnded: (name) => this.#links.hasEnded(name),
-      warn: this.#warn,
+      warn: (...warning) => this.#warn(...warning),
     });
     return this.#groups;
   }

@@ -17,6 +17,7 @@ beforeAll(async () => {
     'limit.ts',
     'presence.ts',
     'cron.ts',
+    'every.ts',
     'table-seeds.ts',
     'member.ts',
     'otel.ts',

@@ -83,6 +83,18 @@ export function describeFetch(project: Project): void {
     });
     afterAll(() => project.stopAll());
 
+    it('1,000 calls at once with long paths all succeed', async () => {
+      const statuses = await caller.call(async (state) => {
+        const calls = Array.from({ length: 1000 }, async (_, i) => {
+          const response = await state.cluster.registry().fetch(`http://web.service.hearsay/${'k'.repeat(8000)}${i}`);
+          await response.text();
+          return response.status;
+        });
+        return [...new Set(await Promise.all(calls))];
+      });
+      expect(statuses).toEqual([200]);
+    });
+
     it('a rolling restart of three instances fails no call', async () => {
       const { failed } = await during(async () => {
         for (const old of instances.splice(0)) {

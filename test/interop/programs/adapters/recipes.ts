@@ -3,7 +3,7 @@ import { connect } from 'node:net';
 import { join } from 'node:path';
 import type { Cluster } from 'hearsay';
 import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
-import { FAULTS, play } from '../../../house/recipe-play.ts';
+import { FAULTS, play, simulate } from '../../../house/recipe-play.ts';
 import { freePort } from '../../helpers/children.ts';
 import { MAJORS, POLL, type Project, type Untyped } from './project.ts';
 
@@ -147,6 +147,8 @@ export function describeRecipes(project: Project): void {
         const answerers = async () =>
           (await caller.call((state) => Promise.all([1, 2, 3, 4].map(state.greet)))).sort().join('');
         await expect.poll(answerers, POLL).toBe('aabb');
+        const flood = await caller.call((state) => Promise.all(Array.from({ length: 2000 }, state.greet)));
+        expect(flood.sort().join('')).toBe('a'.repeat(1000) + 'b'.repeat(1000));
         await offered[0]?.instance.close();
         await expect.poll(answerers, POLL).toBe('bbbb');
         await offered[1]?.instance.close();
@@ -262,18 +264,45 @@ export function describeRecipes(project: Project): void {
       if (/pause|machine/.test(fault)) expect(answered).toBeLessThan(calls.length);
     });
 
+    it('otel.ts ends the spans of 4,000 calls at once, with long keys and too much baggage', async () => {
+      const { context, propagation, trace } = project.require('@opentelemetry/api');
+      const sdk = project.require('@opentelemetry/sdk-trace-node');
+      const exporter = new sdk.InMemorySpanExporter();
+      const provider = new sdk.NodeTracerProvider({ spanProcessors: [new sdk.SimpleSpanProcessor(exporter)] });
+      provider.register();
+      onTestFinished(() => {
+        for (const api of [context, propagation, trace]) api.disable();
+      });
+      const { traceCalls } = await import(join(project.path, 'otel.js'));
+      const { sim, clusters } = simulate();
+      for (const cluster of clusters) traceCalls(cluster);
+      clusters[0].shards('stock', { gain: () => ({}), answer: () => 'ok' });
+      const stock = clusters[1].shards('stock');
+      await sim.runAsync(3000);
+      const baggage = propagation.createBaggage({ a: { value: 'x'.repeat(4090) }, b: { value: 'x'.repeat(4090) } });
+      await context.with(propagation.setBaggage(context.active(), baggage), () =>
+        Promise.all(Array.from({ length: 4000 }, (_, i) => stock.ask(`${i}`.padEnd(1024, '€'), ''))),
+      );
+      await provider.forceFlush();
+      const spans = exporter.getFinishedSpans();
+      expect([spans.length, new Set(spans.map((span: Untyped) => span.spanContext().traceId)).size]).toEqual([
+        8000, 4000,
+      ]);
+    });
+
     it('on Node 20, 22 and 24: cache.ts drops a key that another process invalidates', async () => {
       const caches = project.nodes.map((node) => project.remote(node, { SEED: seed.self.address }));
       for (const [i, cache] of caches.entries()) {
         await cache.call(async (state, name) => {
           await state.join(name);
-          state.cache = new Map([['user/17', 'Ada']]);
-          state.invalidate = (await state.load('./cache.js')).invalidator(state.cluster, state.cache);
+          state.loads = 0;
+          state.cache = await (await state.load('./cache.js')).cache(state.cluster, 'users', async () => ++state.loads);
+          await state.cache.get('user/17');
         }, `cache-${i}`);
       }
-      await caches.at(-1)?.call((state) => state.invalidate('user/17'));
-      const sizes = () => Promise.all(caches.map((cache) => cache.call((state) => state.cache.size)));
-      await expect.poll(sizes, POLL).toEqual([0, 0, 0]);
+      await caches.at(-1)?.call((state) => state.cache.invalidate('user/17'));
+      const values = () => Promise.all(caches.map((cache) => cache.call((state) => state.cache.get('user/17'))));
+      await expect.poll(values, POLL).toEqual([2, 2, 2]);
     });
   });
 }

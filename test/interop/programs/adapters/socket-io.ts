@@ -102,6 +102,13 @@ export function describeSocketIo(project: Project): void {
       expect(await settled()).toEqual([['except', 'local'], ['to'], ['except']]);
     });
 
+    it('rooms with long names stay apart', async () => {
+      const room = '€'.repeat(20_000);
+      await Promise.all([joinRoom(1, room), joinRoom(2, `${room}2`)]);
+      await first.call(({ nsp }, name) => nsp.to(name).emit('test', 'to'), room);
+      expect(await settled()).toEqual([[], ['to'], []]);
+    });
+
     it('a broadcast collects the acknowledgements of all clients, also binary ones, and of none', async () => {
       for (const [i, client] of clients.entries())
         client.on('ask', (reply: (value: unknown) => void) => reply(Buffer.of(i)));

@@ -41,11 +41,11 @@ test('a mutation at one NestJS process reaches a GraphQL subscription at another
     // Each call of the logger is one entry on one line, with its text before its fields.
     const entries = stripVTControlCharacters(output).match(/(?<=\[hearsay\] ).*/g);
     expect(entries?.filter((entry) => !/^\w.* \{.*\}$/.test(entry))).toEqual([]);
-    const post = (text: string) =>
+    const post = (text: string, room = '17') =>
       fetch(`http://127.0.0.1:${port}/graphql`, {
         method: 'POST',
         headers: { 'content-type': 'application/json' },
-        body: JSON.stringify({ query: `mutation { post(room: "17", text: "${text}") }` }),
+        body: JSON.stringify({ query: `mutation { post(room: "${room}", text: "${text}") }` }),
       }).then((response) => response.json());
     await expect.poll(() => post('for nobody').catch(String), POLL).toEqual({ data: { post: true } });
     return { port, child, post };
@@ -68,15 +68,21 @@ test('a mutation at one NestJS process reaches a GraphQL subscription at another
     error: ({ code }) => heard.push(code),
     complete() {},
   };
-  const subscribe = () => client.subscribe({ query: 'subscription { posted(room: "17") { text } }' }, sink);
+  const subscribe = (room = '17') =>
+    client.subscribe({ query: `subscription { posted(room: "${room}") { text } }` }, sink);
   const unsubscribe = subscribe();
   await expect.poll(() => a.post('early').then(() => heard), POLL).toContain('early');
   await a.post('hello');
   await expect.poll(() => heard.at(-1), POLL).toBe('hello');
   unsubscribe();
   await expect.poll(subscribers, POLL).toBe(0);
-  subscribe();
-  await expect.poll(subscribers, POLL).toBe(1);
+  const room = '€'.repeat(1100);
+  subscribe(room);
+  await expect.poll(() => a.post('long', room).then(() => heard), POLL).toContain('long');
+  await a.post('stray', `${room}2`);
+  const flood = Array.from({ length: 500 }, (_, i) => `${i}`);
+  await Promise.all(flood.map((text) => a.post(text, room)));
+  await expect.poll(() => heard.filter((text) => /^\d+$|stray/.test(`${text}`)).sort(), POLL).toEqual(flood.sort());
 
   b.child.kill('SIGTERM');
   expect(await once(b.child, 'exit')).toEqual([0, null]);

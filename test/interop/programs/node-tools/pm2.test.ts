@@ -38,6 +38,11 @@ test('reloads of PM2 under load lose no request and no actor', { timeout: 900_00
       running.delete(key);
     };
     for (const key of counts.keys()) await add(key);
+    const post = async (path: string) =>
+      (await registry.fetch(`http://counter.service.hearsay/${path}`, { method: 'POST' })).text();
+    const flood = await Promise.all(Array.from({ length: 500 }, () => post('flood')));
+    expect(flood.map(Number).sort((a, b) => a - b)).toEqual(flood.map((_, i) => i + 1));
+    expect(await post('k'.repeat(1100))).toMatch(/key: expected .*1,?024/);
     let turn = 0;
     const load = setInterval(() => {
       const key = turn++ % ACTORS;
