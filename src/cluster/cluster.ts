@@ -141,7 +141,9 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
   [CRASH](): void {
     this.#parts.shards.abortAll();
     this.#parts.sendQueue.abandon();
-    this.#parts.pubSub.stop();
+    this.#parts.pubSub.abandon();
+    // Tests call leave() to clean up, and it must not wait for work that never ends.
+    this.#leaving = Promise.resolve();
   }
 
   /** @internal Called by the simulator when another node gets its Cluster, and so may subscribe. */
@@ -517,7 +519,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
     return this.#parts.shards.shards(name, options);
   }
 
-  /** One shard that lives on the oldest host: a job or an object that exists once in the cluster. */
+  /** One shard that lives on the oldest host: a task or an object that exists once in the cluster. */
   singleton<S>(name: string, options: FencedOptions<S> = {}): Singleton {
     return this.#parts.shards.singleton(name, options);
   }

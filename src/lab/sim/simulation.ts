@@ -85,7 +85,7 @@ const JOIN_RETRY_MS = 5000;
  * There is no real clock and no socket: time jumps from one event to the next. Programs that use a Cluster
  * get one from cluster(). They wait for promises, so their tests use runAsync() and untilAsync().
  */
-export class Simulation {
+export class Simulation implements AsyncDisposable {
   /** The simulated network. Its `options` can be changed during a run. */
   readonly network: Network;
   /** All nodes by name, also those that have crashed. */
@@ -104,6 +104,7 @@ export class Simulation {
   readonly #byAddress: (SimNode | undefined)[] = [];
   readonly #checkers: Checker[] = [];
   #hasZones = false;
+  #isStopped = false;
   /** The checkers that watch events, and those that watch packets. */
   readonly #eventCheckers: Watching<'event'>[] = [];
   readonly #packetCheckers: Watching<'packet'>[] = [];
@@ -162,6 +163,7 @@ export class Simulation {
    * in use.
    */
   addNode(name: string, options: NodeOptions = {}): SimNode {
+    this.#checkRunning();
     if (this.nodes.has(name)) {
       throw new HearsayError(
         'ERR_ARGUMENT_INVALID',
@@ -197,6 +199,7 @@ export class Simulation {
 
   /** Creates a leaf (docs/leaves.md) with these nodes or leaves as its seeds. */
   addLeaf(name: string, seeds: readonly string[]): SimLeaf {
+    this.#checkRunning();
     return this.#leaves.add(
       name,
       seeds.map((seed) => (this.#leaves.find(seed) ?? this.node(seed)).address),
@@ -324,6 +327,22 @@ export class Simulation {
   }
 
   /**
+   * Ends the simulation: all nodes crash, and virtual time stands still, so that the process can exit. Open calls and
+   * waits never settle. Afterwards, starting a node or letting time pass throws ERR_CLUSTER_STOPPED.
+   */
+  stop(): void {
+    this.#isStopped = true;
+    this.#flow.stop();
+    this.#leaves.crashAll();
+    for (const { name } of this.up) this.crash(name);
+  }
+
+  /** Calls stop(), at the end of a block with `await using`. */
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.stop();
+  }
+
+  /**
    * Restarts a crashed process under its old name, without any of its old state. It starts at `incarnation`, as if it
    * had saved that number. With `elsewhere` it gets a new address, like a rescheduled pod. The other nodes may still
    * list its previous process, so the new one has to refute that entry.
@@ -335,6 +354,7 @@ export class Simulation {
       elsewhere = false,
     }: { readonly incarnation?: number | undefined; readonly elsewhere?: boolean | undefined } = {},
   ): SimNode {
+    this.#checkRunning();
     const node = this.node(name);
     node.end();
     if (elsewhere) this.#assignAddress(node);
@@ -399,6 +419,7 @@ export class Simulation {
 
   /** Lets `ms` of virtual time pass. */
   run(ms: number): void {
+    this.#checkRunning();
     checkMs('ms', ms);
     this.#timeline.drive(this.nowMs + ms);
     this.#afterRun();
@@ -409,6 +430,7 @@ export class Simulation {
    * took, ms. Throws ERR_TIMEOUT after `limitMs`.
    */
   until(condition: () => boolean, limitMs: number): number {
+    this.#checkRunning();
     const startMs = this.nowMs;
     if (!isTrue(condition) && !this.#timeline.drive(startMs + limitMs, condition))
       throw this.#late('the condition did not hold', limitMs);
@@ -421,6 +443,7 @@ export class Simulation {
    * triggers run before virtual time advances.
    */
   async runAsync(ms: number): Promise<void> {
+    this.#checkRunning();
     checkMs('ms', ms);
     await this.#flow.wait(this.nowMs + ms, () => false);
     this.#afterRun();
@@ -434,6 +457,7 @@ export class Simulation {
   untilAsync(condition: () => boolean, limitMs: number): Promise<number>;
   untilAsync<T>(promise: Promise<T>, limitMs: number): Promise<T>;
   async untilAsync<T>(awaited: (() => boolean) | Promise<T>, limitMs: number): Promise<number | T> {
+    this.#checkRunning();
     const startMs = this.nowMs;
     if (typeof awaited === 'function') isTrue(awaited);
     let isSettled = false;
@@ -446,6 +470,10 @@ export class Simulation {
       throw this.#late(isPromise ? 'the promise was not settled' : 'the condition did not hold', limitMs);
     this.#afterRun();
     return isPromise ? awaited : this.nowMs - startMs;
+  }
+
+  #checkRunning(): void {
+    if (this.#isStopped) throw new HearsayError('ERR_CLUSTER_STOPPED', 'the simulation has stopped');
   }
 
   #late(what: string, limitMs: number): HearsayError {

@@ -325,6 +325,12 @@ export class PubSub implements TopicsPort {
     return this.#stage === 'stopped';
   }
 
+  /** Stops when a simulated process has crashed. Its open publish() and flush() calls never settle. */
+  abandon(): void {
+    this.#publisher = undefined;
+    this.stop();
+  }
+
   stop(): void {
     this.#stage = 'stopped';
     this.closed ??= Promise.resolve([]);

@@ -152,6 +152,10 @@ export class SimLeaves {
     return leaf;
   }
 
+  crashAll(): void {
+    for (const leaf of this.#leaves) leaf.crash();
+  }
+
   find(name: string): SimLeaf | undefined {
     return this.#byName.get(name);
   }

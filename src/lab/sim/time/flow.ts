@@ -29,6 +29,7 @@ export class Flow {
   readonly #calls = new Set<Call>();
   #isFlowing = false;
   #hasInput = false;
+  #isStopped = false;
 
   /** `tick` is called whenever `tickMs` have passed. */
   constructor(timeline: Timeline, tick?: (ms: number) => void, tickMs = 1) {
@@ -71,6 +72,12 @@ export class Flow {
     return promise;
   }
 
+  /** Time never advances again, and the pending waits never settle. */
+  stop(): void {
+    this.#isStopped = true;
+    this.#waits.clear();
+  }
+
   #start(): void {
     if (this.#isFlowing) return;
     this.#isFlowing = true;
@@ -81,7 +88,7 @@ export class Flow {
   // This is a callback and not an async loop. It may run once per virtual ms, and under a test runner a promise costs
   // more than a turn of the event loop.
   readonly #step = (): void => {
-    this.#isFlowing = this.#waits.size > 0 || this.#isCalling();
+    this.#isFlowing = !this.#isStopped && (this.#waits.size > 0 || this.#isCalling());
     if (!this.#isFlowing) return;
     atNextTurn(this.#step);
     try {
