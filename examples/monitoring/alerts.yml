@@ -107,3 +107,23 @@ groups:
         annotations:
           summary: More than 5 % of the calls of {{ $labels.name }} fail.
           description: hearsay_shard_call_errors_total has their codes.
+
+      # From the members that submit. Raise the limit for names whose jobs come in long batches.
+      - alert: HearsayJobsWaiting
+        expr: max by (job, name) (hearsay_jobs_oldest_waiting_seconds) > 60
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: A job of {{ $labels.name }} has waited for {{ $value | humanizeDuration }}.
+          description: '`hearsay jobs NAME` shows the slots. Add workers, or look for handlers that hang.'
+
+      # Without any worker, jobs fail after 10 s and never wait long enough for the rule above.
+      - alert: HearsayJobsFailing
+        expr: |
+          sum by (job, name) (rate(hearsay_jobs_failed_total[5m]))
+            / sum by (job, name) (rate(hearsay_jobs_failed_total[5m]) + rate(hearsay_jobs_finished_total[5m])) > 0.05
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: More than 5 % of the jobs of {{ $labels.name }} fail.
+          description: Their handlers throw, their callers abort them, or `hearsay jobs NAME` shows no slots.

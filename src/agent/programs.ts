@@ -1,7 +1,7 @@
 import type { Clock } from '../core/util/clock.ts';
 import { hashOf } from '../core/util/rendezvous.ts';
 import type { Cluster, ProgramReport, ShardActivity, TopicStats } from '../index.ts';
-import type { ProgramSummary, ProgramsSummary, TopicSummary } from './view/program-words.ts';
+import type { JobSummary, ProgramSummary, ProgramsSummary, TopicSummary } from './view/program-words.ts';
 
 /** Maximum number of members that one survey asks. */
 const ASKED_MAX = 256;
@@ -77,6 +77,15 @@ export class Programs {
       topics: topics
         .sort((a, b) => b.perSecond - a.perSecond || b.gaps - a.gaps || (a.topic < b.topic ? -1 : 1))
         .slice(0, TOPICS_MAX),
+      jobs: [
+        ...grouped(
+          all.flatMap(({ jobs = [] }) => jobs),
+          'name',
+        ),
+      ]
+        .map(([name, stats]) => jobsOf(name, stats))
+        .sort((a, b) => b.oldestWaitingMs - a.oldestWaitingMs || (a.name < b.name ? -1 : 1)),
+      jobReports: all.filter(({ jobs, jobNames }) => jobs && jobs.length === jobNames).length,
     };
   }
 }
@@ -89,6 +98,19 @@ function topicOf(topic: string, all: readonly TopicStats[]): TopicSummary {
   // A receiver also counts the messages of senders that were not asked, or that have no report.
   const perSecond = Math.max(sum(all, 'sentPerSecond'), ...all.map((stats) => stats.receivedPerSecond));
   return { topic, perSecond, subscribers: sum(all, 'subscribers'), sent: sum(all, 'sent'), gaps: sum(all, 'gaps') };
+}
+
+function jobsOf(name: string, all: readonly JobSummary[]): JobSummary {
+  return {
+    name,
+    waiting: sum(all, 'waiting'),
+    oldestWaitingMs: Math.max(...all.map(({ oldestWaitingMs }) => oldestWaitingMs)),
+    running: sum(all, 'running'),
+    slots: sum(all, 'slots'),
+    finished: sum(all, 'finished'),
+    failed: sum(all, 'failed'),
+    repeated: sum(all, 'repeated'),
+  };
 }
 
 function sum<K extends string>(all: readonly Readonly<Record<K, number>>[], key: K): number {

@@ -34,6 +34,10 @@ const GROUPS: Readonly<Record<string, Readonly<Record<string, Entry>>>> = {
       summary: 'list topics with their rates, or follow one',
       load: async () => (await import('./operator/topics.ts')).topicsCommand(),
     },
+    jobs: {
+      summary: 'list waiting, running and finished jobs, and the slots',
+      load: async () => (await import('./operator/jobs.ts')).jobsCommand(),
+    },
     shards: {
       summary: 'list shards and singletons, with their owners and handoffs',
       load: async () => (await import('./operator/shards.ts')).shardsCommand(),

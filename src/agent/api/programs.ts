@@ -32,14 +32,14 @@ export function programRoutes({ cluster, programs }: AgentContext): readonly Rou
       method: 'GET',
       path: '/v1/hearsay/programs',
       access: 'read',
-      summary: 'Asks up to 256 members for their version, backend and warnings, and lists the busiest topics.',
+      summary: 'Asks up to 256 members for their version, backend and warnings, and lists the busiest topics and jobs.',
       handle: async () => json(await programs.read()),
     },
     {
       method: 'GET',
       path: '/v1/hearsay/programs/:name',
       access: 'read',
-      summary: 'Asks one member for its version, backend, warnings, topics and calls. null: it gives no report.',
+      summary: 'Asks one member for its version, backend, warnings, topics, calls and jobs. null: it gives no report.',
       handle: ({ params: { name = '' } }) =>
         refusing(async () => {
           if (!cluster.member(name)) throw new HttpError(404, `There is no member ${JSON.stringify(name)}.`);

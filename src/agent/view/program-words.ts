@@ -10,6 +10,18 @@ export interface TopicSummary {
   readonly gaps: number;
 }
 
+/** The jobs of one name, summed over the members that answered. */
+export interface JobSummary {
+  readonly name: string;
+  readonly waiting: number;
+  readonly oldestWaitingMs: number;
+  readonly running: number;
+  readonly slots: number;
+  readonly finished: number;
+  readonly failed: number;
+  readonly repeated: number;
+}
+
 export interface ProgramSummary {
   readonly name: string;
   readonly version: string;
@@ -34,6 +46,10 @@ export interface ProgramsSummary {
   readonly allTopics: TopicSummary;
   /** The busiest topics. */
   readonly topics: readonly TopicSummary[];
+  /** The longest wait first. Absent from an agent whose version does not report jobs. */
+  readonly jobs?: readonly JobSummary[];
+  /** The number of members whose reports have all their jobs. */
+  readonly jobReports?: number;
 }
 
 export const NO_REPORT = 'no report: it is busy, or runs other software';
@@ -45,4 +61,10 @@ export function rateText(perSecond: number): string {
 /** Says that the figures lack some members; undefined when they do not. */
 export function coverageOf({ living, members }: ProgramsSummary): string | undefined {
   return members.length < living ? `From the reports of ${members.length} of ${living} members.` : undefined;
+}
+
+/** Says that jobs may be missing, because members are silent, too old, or have too many names; else undefined. */
+export function jobCoverageOf({ living, jobReports = 0 }: ProgramsSummary): string | undefined {
+  if (jobReports >= living) return undefined;
+  return `Jobs and slots may be missing: ${jobReports} of ${living} members have reported all of theirs.`;
 }

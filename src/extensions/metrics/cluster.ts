@@ -2,6 +2,7 @@ import type { ZoneInfo } from '../../cluster/api/operations/zones.ts';
 import type { ClusterStats } from '../../cluster/bridge/stats.ts';
 import { ROUND_TRIP_BOUNDS_MS } from '../../core/protocol/base/stats.ts';
 import { VERSION } from '../../core/util/version.ts';
+import { jobMetrics } from './jobs.ts';
 import { mapMetrics } from './maps.ts';
 import { counter, gauge, histogram, latencies } from './metric.ts';
 import { programMetrics } from './programs.ts';
@@ -147,6 +148,7 @@ export function clusterMetrics({
     ),
     ...mapMetrics(maps),
     ...shardMetrics(ofProgram),
+    ...jobMetrics(ofProgram),
     ...programMetrics(ofProgram),
   ];
 }

@@ -10,10 +10,11 @@ import { Part, useAnswer } from '../parts/answer.tsx';
 import { RecentGaps } from '../state/gaps.ts';
 import { formatRoute } from '../state/route.ts';
 import { age, num } from '../text.ts';
+import { Jobs } from './jobs.tsx';
 
 const EVERY_MS = 2000;
 
-/** The topics of the cluster, and what each member runs. */
+/** The topics and jobs of the cluster, and what each member runs. */
 export function ProgramsView() {
   const answer = useAnswer<ProgramsSummary>('programs', () => EVERY_MS);
   return (
@@ -21,6 +22,7 @@ export function ProgramsView() {
       {(summary) => (
         <>
           <Topics summary={summary} />
+          <Jobs summary={summary} />
           <Members summary={summary} />
         </>
       )}

@@ -214,7 +214,7 @@ export class ClusterAdmin {
   }
 
   /**
-   * Asks members for their version, backend, warnings, topics and calls. The result lacks the members that do not
+   * Asks members for their version, backend, warnings, topics, calls and jobs. The result lacks the members that do not
    * answer, or whose version has no such report.
    */
   async programs(members: readonly (Member | string)[]): Promise<ReadonlyMap<string, ProgramReport>> {

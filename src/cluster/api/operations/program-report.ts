@@ -4,8 +4,9 @@ import { isRecord } from '../../input/checks.ts';
 import { TOPICS_LISTED_MAX, type TopicStats } from '../topics/topic-counters.ts';
 import { WARNING_CHARACTERS_MAX, type WarningStats } from './warning-log.ts';
 
-/** Each of a report's three lists is cut to this much JSON, so that the report fits into one answer. */
+/** A report must fit into one answer. So three of its lists are cut to this much JSON, and the jobs get the rest. */
 const LIST_BYTES_MAX = 20_000;
+const REPORT_BYTES_MAX = 3 * LIST_BYTES_MAX;
 const LIST_LENGTH_MAX = 1 + TOPICS_LISTED_MAX;
 
 /** What one member does with the shards, singleton or actors of one name. */
@@ -32,31 +33,46 @@ export interface ProgramReport {
   readonly topics: readonly TopicStats[];
   /** Its shards, singletons and actors, those with the most errors first. */
   readonly shards: readonly ShardActivity[];
+  /** Its jobs, the busiest names first. Absent if its version does not report them. */
+  readonly jobs?: readonly JobStats[];
+  /** The number of its job names, including those that `jobs` has no room for. */
+  readonly jobNames?: number;
 }
 
-export function programReportOf({ backend, warnings = [], topics = [], shards = [] }: ClusterStats): ProgramReport {
+export function programReportOf({
+  backend,
+  warnings = [],
+  topics = [],
+  shards = [],
+  jobs = [],
+}: ClusterStats): ProgramReport {
   const activities = shards
     .map(({ name, recentCalls: calls = 0, recentErrors: errors = 0, actors = 0 }) => ({ name, calls, errors, actors }))
     .sort((a, b) => b.errors - a.errors || b.calls - a.calls);
-  return { version: VERSION, backend, warnings: cut(warnings), topics: cut(topics), shards: cut(activities) };
+  const report = { version: VERSION, backend, warnings: cut(warnings), topics: cut(topics), shards: cut(activities) };
+  const busiest = jobs.toSorted((a, b) => b.waiting - a.waiting || b.running - a.running || b.finished - a.finished);
+  const bytesLeft = REPORT_BYTES_MAX - Buffer.byteLength(JSON.stringify(report));
+  return { ...report, jobs: cut(busiest, bytesLeft), jobNames: jobs.length };
 }
 
-function cut<T>(list: readonly T[]): T[] {
+function cut<T>(list: readonly T[], bytesMax = LIST_BYTES_MAX): T[] {
   let bytes = 0;
   return list.slice(0, LIST_LENGTH_MAX).filter((entry) => {
     bytes += Buffer.byteLength(JSON.stringify(entry)) + 1;
-    return bytes <= LIST_BYTES_MAX;
+    return bytes <= bytesMax;
   });
 }
 
 /** Validates another member's answer. */
 export function isProgramReport(value: unknown): value is ProgramReport {
   const counters = ['subscribers', 'sent', 'received', 'gaps', 'sentPerSecond', 'receivedPerSecond'];
+  const ofJobs = ['waiting', 'oldestWaitingMs', 'running', 'slots', 'finished', 'failed', 'repeated'];
   return (
     hasFields(value, ['version', 'backend'], []) &&
     isList(value['warnings'], ['code', 'message'], ['count', 'agoMs']) &&
     isList(value['topics'], ['topic'], counters) &&
-    isList(value['shards'], ['name'], ['calls', 'errors', 'actors'])
+    isList(value['shards'], ['name'], ['calls', 'errors', 'actors']) &&
+    (value['jobs'] === undefined || isList(value['jobs'], ['name'], ofJobs))
   );
 }
 

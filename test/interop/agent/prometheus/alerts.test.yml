@@ -157,3 +157,32 @@ tests:
             exp_annotations:
               summary: a cannot save its state, and a restart would lose it.
               description: Its /healthz names the files and the errors.
+  # The invoices back up at one sender and recover. The mails have no worker, and 1 % of the invoices fail.
+  - interval: 1m
+    input_series:
+      - { series: 'hearsay_jobs_oldest_waiting_seconds{job="web",instance="a",name="invoices"}', values: '0 30 90 150 210 0 0' }
+      - { series: 'hearsay_jobs_oldest_waiting_seconds{job="web",instance="b",name="invoices"}', values: '0x6' }
+      - { series: 'hearsay_jobs_oldest_waiting_seconds{job="web",instance="a",name="mails"}', values: '9x6' }
+      - { series: 'hearsay_jobs_finished_total{job="web",instance="a",name="invoices"}', values: '0+99x6' }
+      - { series: 'hearsay_jobs_failed_total{job="web",instance="a",name="invoices"}', values: '0+1x6' }
+      - { series: 'hearsay_jobs_finished_total{job="web",instance="a",name="mails"}', values: '0x6' }
+      - { series: 'hearsay_jobs_failed_total{job="web",instance="a",name="mails"}', values: '0+10x6' }
+      - { series: 'hearsay_jobs_finished_total{job="web",instance="a",name="idle"}', values: '5x6' }
+      - { series: 'hearsay_jobs_failed_total{job="web",instance="a",name="idle"}', values: '5x6' }
+    alert_rule_test:
+      - { eval_time: 3m, alertname: HearsayJobsWaiting }
+      - eval_time: 4m
+        alertname: HearsayJobsWaiting
+        exp_alerts:
+          - exp_labels: { severity: warning, job: web, name: invoices }
+            exp_annotations:
+              summary: A job of invoices has waited for 3m 30s.
+              description: '`hearsay jobs NAME` shows the slots. Add workers, or look for handlers that hang.'
+      - { eval_time: 5m, alertname: HearsayJobsWaiting }
+      - eval_time: 5m
+        alertname: HearsayJobsFailing
+        exp_alerts:
+          - exp_labels: { severity: warning, job: web, name: mails }
+            exp_annotations:
+              summary: More than 5 % of the jobs of mails fail.
+              description: Their handlers throw, their callers abort them, or `hearsay jobs NAME` shows no slots.
