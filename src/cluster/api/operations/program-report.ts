@@ -1,6 +1,7 @@
 import { VERSION } from '../../../core/util/version.ts';
 import type { ClusterStats } from '../../bridge/stats.ts';
 import { isRecord } from '../../input/checks.ts';
+import type { JobStats } from '../calls/job-workers.ts';
 import { TOPICS_LISTED_MAX, type TopicStats } from '../topics/topic-counters.ts';
 import { WARNING_CHARACTERS_MAX, type WarningStats } from './warning-log.ts';
 
