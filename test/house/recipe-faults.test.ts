@@ -122,6 +122,25 @@ describe.each(FAULTS)('under %s', SWEEP, (fault) => {
     expect(Math.max(...counts)).toBeLessThanOrEqual(2 * limit);
   });
 
+  test.each(SEEDS)('the rate limit refuses no client within it, and waits briefly (seed %i)', LONG, async (seed) => {
+    const { rateLimiter } = await load('limit.ts');
+    const results = [];
+    await play(
+      fault,
+      { seed },
+      (cluster, sim) => ({ sim, take: rateLimiter(cluster, 'api', 1000, 600_000) }),
+      (running) => {
+        const { sim, take } = [...running].findLast(([name]) => name !== 'n0')[1];
+        const { nowMs } = sim;
+        for (let i = 0; i < 12; i++)
+          results.push(take(`k${i}`).then(({ isAllowed }) => ({ isAllowed, ms: sim.nowMs - nowMs })));
+      },
+    );
+    const all = await Promise.all(results);
+    expect(all.filter(({ isAllowed }) => !isAllowed)).toEqual([]);
+    expect(last(all.map(({ ms }) => ms))).toBeLessThan(2500);
+  });
+
   test.each(SEEDS)('presence lists the users of the processes that run (seed %i)', LONG, async (seed) => {
     const { presence } = await load('presence.ts');
     const wrongSince = new Map();

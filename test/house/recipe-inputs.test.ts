@@ -46,12 +46,15 @@ describe('the rate limit', () => {
     expect(await flood('ada', 4000)).toBe(50);
   });
 
-  test('allows each process its share of a flood while the owner is blocked', async () => {
+  test.each([
+    ['the rest of the limit', 5000, 61],
+    ['each process its share', 20_000, 40],
+  ])('allows %s while the owner is blocked for %i ms', async (_, blockMs, allowed) => {
     const { sim, clusters, limiters, flood, stats } = await start(62, 60_000);
     await flood('ada', 1);
     const owner = (await stats()).findIndex(({ actors }) => actors === 1);
-    sim.block(clusters[owner].name, 10_000);
-    expect(await flood('ada', 4000, limiters.toSpliced(owner, 1))).toBe(40);
+    sim.block(clusters[owner].name, blockMs);
+    expect(await flood('ada', 4000, limiters.toSpliced(owner, 1))).toBe(allowed);
   });
 
   test('never refuses a client that stays within the limit', async () => {
