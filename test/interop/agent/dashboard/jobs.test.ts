@@ -29,7 +29,8 @@ test('an operator sees jobs and slots, and is told when the figures lack a membe
     Promise.allSettled(Array.from({ length }, () => jobs(sender, 'invoices').submit(kind)));
   await Promise.all([submit('finish', 1200), submit('fail', 3)]);
   void submit('hang', 11);
-  await page.getByRole('row', { name: /^invoices 7 [\d.]+ m?s 4 4 1,200 3 0$/ }).waitFor();
+  const shown = () => page.locator('#view').ariaSnapshot();
+  await expect.poll(shown, { timeout: 60_000 }).toMatch(/row "invoices 7 [\d.]+ m?s 4 4 1,200 3 0"/);
   await page.getByRole('cell', { name: /^<img src=x/ }).waitFor();
   expect([await page.locator('img').count(), await page.getByText('may be missing').count()]).toEqual([0, 0]);
   await page.screenshot({ path: `${PICTURES}/jobs.png` });
@@ -40,7 +41,7 @@ test('an operator sees jobs and slots, and is told when the figures lack a membe
   expect(JSON.parse(json.output)).toMatchObject([{ name: 'invoices', waiting: 7, slots: 4 }]);
   expect((await machine.run(['jobs', 'mails'])).output).toBe('no member reports jobs named "mails"\n');
 
-  const mute = await Cluster.start({ ...common, name: 'mute', extensions: false, seeds: [sender.self.address] });
+  const mute = await Cluster.start({ ...common, name: 'mute', tuning: { extensions: false }, seeds: [sender.self.address] });
   onTestFinished(() => mute.stop());
   const missing = 'Jobs and slots may be missing: 3 of 4 members have reported all of theirs.';
   const phone = await openPage(browser, `${url}/#programs`, { width: 390, scheme: 'dark', isPhone: true });
