@@ -1,5 +1,6 @@
 import { type BackoffPolicy, backoffMs } from '../../core/util/backoff.ts';
-import { remoteError, textOfThrown } from '../../features/shards/remote-error.ts';
+import { textOfThrown } from '../../core/util/thrown-value.ts';
+import { remoteError } from '../../features/shards/remote-error.ts';
 import { afterPromises } from './batched.ts';
 import { ASK_MS, type Channel, hasEnded } from './channel.ts';
 import { isOfferOf } from './directory.ts';

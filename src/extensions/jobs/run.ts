@@ -1,5 +1,6 @@
 import { toJson } from '../../core/util/json-text.ts';
-import { encodeThrown, textOfThrown } from '../../features/shards/remote-error.ts';
+import { textOfThrown } from '../../core/util/thrown-value.ts';
+import { encodeThrown } from '../../features/shards/remote-error.ts';
 import type { JobContext, JobHandler } from './types.ts';
 import { type Encoded, encodeNews, NEWS } from './wire.ts';
 

@@ -1,5 +1,5 @@
 import { toJson } from '../../core/util/json-text.ts';
-import { textOfThrown } from '../../features/shards/remote-error.ts';
+import { textOfThrown } from '../../core/util/thrown-value.ts';
 import { batched } from './batched.ts';
 import type { Channel } from './channel.ts';
 import { outcomeOf, Run } from './run.ts';
