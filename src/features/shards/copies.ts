@@ -3,6 +3,7 @@ import { assert } from '../../core/util/assert.ts';
 import { backoffMs } from '../../core/util/backoff.ts';
 import { bytesOf } from '../../core/util/bytes.ts';
 import type { Resolved } from '../../core/util/options.ts';
+import { textOfThrown } from '../../core/util/thrown-value.ts';
 import type { Context } from './context.ts';
 import { guardSignal } from './guard-signal.ts';
 import type { Host, HostsView } from './hosts.ts';
@@ -10,7 +11,7 @@ import { type Epoch, extend, type Lineage } from './lineage.ts';
 import { Losses } from './losses.ts';
 import { encodeResult, type ParsedCall, RESULT, SHARD_CALL_BYTES_MAX } from './messages.ts';
 import { fencingToken } from './presence.ts';
-import { encodeThrown, textOfThrown } from './remote-error.ts';
+import { encodeThrown } from './remote-error.ts';
 import type { FencedOptions, ShardConflict, ShardLoss, ShardPhase } from './types.ts';
 
 /** How long `gain`, `lose`, `merge` and `onLoss` may take, ms. */

@@ -4,8 +4,6 @@ import { bytesOf } from '../../core/util/bytes.ts';
 import { fieldsOf, TEXT_CHARACTERS, textOfThrown } from '../../core/util/thrown-value.ts';
 import { type Fields, jsonOf } from './messages.ts';
 
-export { textOfThrown };
-
 /** Maximum size of an encoded exception. A job's result, which is the smallest answer, has room for 63 KiB. */
 const THROWN_BYTES_MAX = 60 * 1024;
 /** Maximum number of characters of a stack: about a hundred frames, and fewer for a nested error. */

@@ -235,16 +235,17 @@ export class SendQueue {
   }
 
   /** Calls `start` if the memory limit allows, and counts `bytes` against it until the result has settled. */
-  #counted(name: Outgoing, key: string, bytes: number, start: () => Promise<unknown>): Promise<unknown> {
+  async #counted(name: Outgoing, key: string, bytes: number, start: () => Promise<unknown>): Promise<unknown> {
     if (!this.#budget.allows(key, bytes)) {
       const text = `${name}: ${this.#budget.bytes} bytes of messages wait to be sent; await earlier calls before making more`;
-      return Promise.reject(new HearsayError('ERR_SEND_QUEUE_FULL', text));
+      throw new HearsayError('ERR_SEND_QUEUE_FULL', text);
     }
-    const release = (): void => this.#budget.add(key, -bytes);
-    const result = start();
     this.#budget.add(key, bytes);
-    result.then(release, release);
-    return result;
+    try {
+      return await start();
+    } finally {
+      this.#budget.add(key, -bytes);
+    }
   }
 
   async #enqueue(key: string, openMax: number, { name, args, messages }: Waiting, recall?: Recall): Promise<unknown> {
