@@ -79,10 +79,7 @@ export class RemoteWorker {
   readonly #sender: SenderPort;
   readonly #pool: PoolPort;
   readonly #session: number;
-  /**
-   * True when last attempts take ordinary slots. A worker of 0.8.0 knows no others, and this member's own may be running
-   * the job that awaits them.
-   */
+  /** True for a worker of 0.8.0, at which last attempts take ordinary slots. */
   readonly #ignoresSolo: boolean;
   /** The jobs that were sent and have no result yet, by serial. */
   readonly #jobs = new Map<number, Job>();
@@ -108,7 +105,7 @@ export class RemoteWorker {
     this.member = member;
     this.offer = offer;
     this.#session = session;
-    this.#ignoresSolo = offer === undefined || member === sender.channel.cluster.name;
+    this.#ignoresSolo = offer === undefined;
   }
 
   askForSlots(): void {

@@ -1,85 +1,106 @@
 import { assert } from '../../core/util/assert.ts';
 import type { Session } from './session.ts';
+import { TICK_MS } from './timers.ts';
 import { BATCH_MAX, SOLO } from './wire.ts';
 
 /**
- * The slots of a worker. A solo job shuts out the jobs of all other members. Those of this member are always let in,
- * because a running job may await them.
+ * A job that has run for this long no longer keeps a solo job waiting, and a solo job no longer shuts others out, ms.
+ * Otherwise one long job would stall its worker, and one that awaits another job could do so forever.
  */
+export const SOLO_MS = 10_000;
+
+/** The slots of a worker. A solo job takes one of them, and keeps the others empty. */
 export class Slots {
   readonly concurrency: number;
   running = 0;
   /** Who may still get a slot. */
   openTo: 'all' | 'own' | 'none' = 'all';
-  /** The slots that run a job or are offered, and those among them that are for other members. */
-  #used = 0;
-  #usedByOthers = 0;
-  #hasSolo = false;
+  /** The session with a solo offer, or the running solo job. */
+  solo: object | undefined;
+  #offered = 0;
+  /** The time since the latest start of a job, ms. It is counted in ticks, which run while a solo job waits or runs. */
+  #quietMs = 0;
+  /** True after a solo job, so that a series of them does not starve the others. */
+  #isOrdinaryTurn = false;
 
   constructor(concurrency: number) {
     this.concurrency = concurrency;
   }
 
   /** Takes a slot for a job. Returns false when the job cannot start. */
-  take(session: Session, isSolo: boolean): boolean {
+  take(session: Session, job: object, isSolo: boolean): boolean {
     if (!this.#hasRoom(session, isSolo)) return false;
-    this.#use(session, 1, isSolo);
+    if (isSolo) this.solo = job;
+    this.#quietMs = 0;
     this.running++;
+    assert(this.running + this.#offered <= this.concurrency, 'a job runs in a free slot');
     return true;
   }
 
-  free(session: Session, isSolo: boolean): void {
-    this.#use(session, -1, isSolo);
+  free(job: object): void {
     this.running--;
+    if (this.solo === job) this.#endSolo();
   }
 
   withdrawOffer(session: Session): void {
-    this.#use(session, -session.offer, session.isSolo);
+    this.#offered -= session.offer;
+    if (this.solo === session) this.solo = undefined;
     session.offer = 0;
     session.isSolo = false;
   }
 
-  /**
-   * Offers the free slots, one at a time, and moves each session that gets one to the end of `sessions`. Solo jobs come
-   * first, then senders with waiting jobs, and then those that may submit another.
-   */
+  onTick(): void {
+    this.#quietMs += TICK_MS;
+    if (this.solo && this.#offered === 0 && this.#quietMs >= SOLO_MS) this.#endSolo();
+  }
+
+  /** Offers the free slots, and moves each session that gets one to the end of `sessions`. */
   deal(sessions: Map<string, Session>): void {
+    if (this.#isOrdinaryTurn) this.#dealOrdinary(sessions);
+    this.#isOrdinaryTurn = false;
     let isDraining = false;
     for (const session of sessions.values()) {
-      if (session.solo === SOLO.no || session.awayMs !== undefined) continue;
-      if (session.isPolling && this.#hasRoom(session, true)) this.#offer(sessions, session, true);
+      if (session.solo === SOLO.no || session.awayMs !== undefined || !this.#isOpenTo(session)) continue;
+      if (session.isPolling && this.#hasRoom(session, true)) {
+        this.#offer(sessions, session);
+        this.solo = session;
+        session.isSolo = true;
+      }
       isDraining ||= session.solo === SOLO.drain;
     }
-    for (const isWaiting of [true, false]) {
-      let takers = [...sessions.values()].filter(({ isOwn }) => isOwn || !isDraining);
-      while (takers.length > 0) {
+    if (!isDraining) this.#dealOrdinary(sessions);
+  }
+
+  /** One slot at a time. Senders with waiting jobs come before those that may submit another. */
+  #dealOrdinary(sessions: Map<string, Session>): void {
+    for (const isWaiting of [true, false])
+      for (let takers = [...sessions.values()]; takers.length > 0; ) {
         takers = takers.filter(
           (one) => this.#hasRoom(one, false) && one.offer < Math.min(one.demand, isWaiting ? one.want : BATCH_MAX),
         );
-        for (const session of takers) if (this.#hasRoom(session, false)) this.#offer(sessions, session, false);
+        for (const session of takers) if (this.#hasRoom(session, false)) this.#offer(sessions, session);
       }
-    }
   }
 
-  #offer(sessions: Map<string, Session>, session: Session, isSolo: boolean): void {
-    this.#use(session, 1, isSolo);
+  #offer(sessions: Map<string, Session>, session: Session): void {
+    this.#offered++;
     session.offer++;
-    session.isSolo ||= isSolo;
     if (sessions.size === 1) return;
     sessions.delete(session.member);
     sessions.set(session.member, session);
   }
 
-  #hasRoom({ isOwn }: Session, isSolo: boolean): boolean {
-    if (this.#used >= this.concurrency || this.openTo === 'none') return false;
-    if (isSolo && (this.#hasSolo || this.#usedByOthers > 0)) return false;
-    return isOwn || (this.openTo === 'all' && !this.#hasSolo);
+  #endSolo(): void {
+    this.solo = undefined;
+    this.#isOrdinaryTurn = true;
   }
 
-  #use({ isOwn }: Session, count: number, isSolo: boolean): void {
-    this.#used += count;
-    if (!isOwn) this.#usedByOthers += count;
-    if (isSolo) this.#hasSolo = count > 0;
-    assert(this.#used >= 0 && this.#used <= this.concurrency, 'a job runs in a free slot');
+  #isOpenTo({ isOwn }: Session): boolean {
+    return this.openTo === 'all' || (this.openTo === 'own' && isOwn);
+  }
+
+  #hasRoom(session: Session, isSolo: boolean): boolean {
+    if (this.running + this.#offered >= this.concurrency || this.solo || !this.#isOpenTo(session)) return false;
+    return !isSolo || (this.#offered === 0 && (this.running === 0 || this.#quietMs >= SOLO_MS));
   }
 }

@@ -48,8 +48,8 @@ export interface WorkOptions {
 /** Options of submit(). */
 export interface SubmitOptions {
   /**
-   * How often the job may start. It starts again only when it has lost its worker. An attempt that a shutdown ends does
-   * not count, but with 1 the job never starts twice. Default 3.
+   * How often the job may start. It starts again only when it has lost its worker. Up to 20 attempts that a shutdown
+   * ends do not count, but with 1 the job never starts twice. Default 3.
    */
   readonly attempts?: number | undefined;
   /** Removes the job if it waits, and aborts the handler's `signal` if it runs. The call rejects with ERR_ABORTED. */

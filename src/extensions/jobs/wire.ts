@@ -20,7 +20,7 @@ export const BATCH_MAX = 1024;
 export const NEWS = { returned: 0, threw: 1, unsendable: 2, progress: 3 } as const;
 export type News = (typeof NEWS)[keyof typeof NEWS];
 
-/** Whether a sender wants the whole worker for a last attempt: not, if it is idle, or as soon as its jobs have ended. */
+/** Whether a sender wants the whole worker for a last attempt: not, if it is idle, or before it starts another job. */
 export const SOLO = { no: 0, ifIdle: 1, drain: 2 } as const;
 export type Solo = (typeof SOLO)[keyof typeof SOLO];
 

@@ -120,13 +120,14 @@ export class WorkerPool implements PoolPort {
     if (unasked.length > 0) this.#widen();
   }
 
-  /** Any idle worker may take a last attempt, but only one for each stops taking other jobs. */
+  /** Any idle worker may take a last attempt, but only one for each stops taking other jobs, and at most half of them. */
   #askForSolo(): void {
     const { size } = this.#sender.soloQueue;
     this.#hasAskedForSolo = size > 0;
+    const drainers = Math.min(size, Math.ceil(this.size / 2));
     const rank = ({ isUnreachable, solo }: RemoteWorker): number => (isUnreachable ? -1 : solo);
     for (const [i, worker] of [...this.#workers.values()].sort((a, b) => rank(b) - rank(a)).entries())
-      worker.askForSolo(size === 0 ? SOLO.no : i < size ? SOLO.drain : SOLO.ifIdle);
+      worker.askForSolo(size === 0 ? SOLO.no : i < drainers ? SOLO.drain : SOLO.ifIdle);
   }
 
   #widen(): void {

@@ -146,8 +146,9 @@ export class Worker {
   }
 
   /** Returns false when the job finds no slot. */
-  #start(session: Session, { isSolo = false, solo }: Poll, [serial, attempt, job, extras]: JobEntry): boolean {
-    if (!this.slots.take(session, isSolo)) return false;
+  #start(session: Session, { isSolo = false, solo }: Poll, entry: JobEntry): boolean {
+    if (!this.slots.take(session, entry, isSolo)) return false;
+    const [serial, attempt, job, extras] = entry;
     const { cluster, name } = this.#channel;
     const { interceptors } = cluster.jobWorkers;
     const progress = extras?.hasProgress ? (value: unknown) => this.#onProgress(session, serial, value) : ignore;
@@ -163,7 +164,7 @@ export class Worker {
     }
     const isEarly = !this.#retired;
     void outcomeOf(handler, serial, job, run).then((result) => {
-      this.slots.free(session, isSolo);
+      this.slots.free(entry);
       if (isEarly && this.#retired && --this.#retired.running === 0) this.#retired.resolve();
       this.#planReports();
       if (this.#isAborted) return;
@@ -186,12 +187,12 @@ export class Worker {
 
   #report(): void {
     this.slots.deal(this.#sessions);
-    let needsTicks = false;
+    let needsTicks = this.slots.solo !== undefined;
     let isAwaitingSenders = false;
     for (const session of this.#sessions.values()) {
       session.reportIfDue();
-      const { offer, solo, isPolling, ticks } = session;
-      needsTicks ||= offer > 0 || (solo !== SOLO.no && !isPolling) || this.#channel.held.has(session);
+      const { offer, solo, ticks } = session;
+      needsTicks ||= offer > 0 || solo !== SOLO.no || this.#channel.held.has(session);
       // An open offer counts, because its jobs may be on their way. Their sender must learn that they have not started.
       if (this.#onClosed && (offer > 0 || session.hasResults))
         isAwaitingSenders ||= ticks < FETCH_TICKS && this.#isLiving(session);
@@ -205,6 +206,7 @@ export class Worker {
 
   #onTick(): void {
     this.#isTicking = false;
+    this.slots.onTick();
     for (const session of this.#sessions.values()) {
       if (++session.ticks > OFFER_TICKS && !session.isPolling) {
         this.slots.withdrawOffer(session);

@@ -3,6 +3,7 @@ import { expect, test, vi } from 'vitest';
 import { jobs } from '../../../src/extensions/jobs/index.ts';
 import { JobQueue } from '../../../src/extensions/jobs/job-queue.ts';
 import { UNCOUNTED_ATTEMPTS } from '../../../src/extensions/jobs/sender.ts';
+import { SOLO_MS } from '../../../src/extensions/jobs/slots.ts';
 import { LONG } from '../../helpers/long.ts';
 import { startWorld, upTo } from './world.ts';
 
@@ -191,14 +192,38 @@ test('a worker serves others again when the last attempt that it drains for is a
   expect(await outcomes([last, next], 100)).toEqual(['ERR_ABORTED', 'next']);
 });
 
-test('a last attempt can await a job of its own name on the only worker', async () => {
-  const { sim, queue, work, outcomes, untilRuns } = startWorld(['s', 'a', 'b']);
+// Guarantee job-10
+test.each(['s', 'b'])('a last attempt of %s runs alone at first, and can then await other jobs', async (sender) => {
+  const { sim, queue, work, outcomes, untilRuns } = startWorld(['s', 't', 'a', 'b']);
   work('a');
-  const call = queue('s').submit({ key: 'outer', ms: 5000 }, { attempts: 2 });
+  const call = queue(sender).submit({ key: 'outer', ms: 5000 }, { attempts: 2 });
   await untilRuns(1);
-  queue('b').work(({ key }) => (key === 'outer' ? queue('b').submit({ key: 'inner' }) : key), { concurrency: 2 });
+  const starts = {};
+  const handler = ({ key }) => {
+    starts[key] = sim.nowMs;
+    return key === 'outer' ? queue('t').submit({ key: 'inner' }) : key;
+  };
+  queue('b').work(handler, { concurrency: 2 });
   sim.crash('a', { closeSockets: true });
   expect(await outcomes([call])).toEqual(['inner']);
+  expect(starts.inner - starts.outer).toBeCloseTo(SOLO_MS, -3);
+});
+
+// Guarantee job-3
+test.each([5000, 600_000])('last attempts of %i ms beside a long job hold no job up for long', LONG, async (ms) => {
+  const { sim, runs, work, submit, outcomes, untilRuns } = startWorld(['s', 't', 'a', 'b']);
+  work('a', 8);
+  const lost = upTo(8).map((i) => submit('s', i, ms, { attempts: 2 }));
+  await untilRuns(8);
+  work('b', 50);
+  void submit('t', 'long', 6_000_000);
+  await untilRuns(9);
+  sim.crash('a', { closeSockets: true });
+  for (const i of upTo(4)) {
+    await sim.runAsync(1000);
+    await outcomes([submit('t', `short ${i}`)], 2 * SOLO_MS + 1000);
+  }
+  await sim.untilAsync(() => runs.filter(({ attempt }) => attempt === 2).length === lost.length, 8 * SOLO_MS);
 });
 
 // Guarantee job-4
