@@ -29,7 +29,7 @@ export class Offers<M extends OfferMap = OfferMap> {
   readonly #rows = new Map<string, KeptRow>();
   /** When the members of kept rows have failed or left, the earliest first. */
   readonly #goneMs = new Map<string, number>();
-  /** The living members that drop the offers from the rows that they pass on. */
+  /** The living members that drop the offers from the rows that they pass on, or that may miss a row for long. */
   readonly #droppers = new Set<string>();
   #isEnded = false;
 
@@ -60,7 +60,7 @@ export class Offers<M extends OfferMap = OfferMap> {
 
   /** True for a living member that drops offers from rows, as memberlist and 0.8.0 do. */
   dropsOffers(name: string): boolean {
-    return this.#droppers.has(name);
+    return this.#droppers.has(name) && !this.#port.member(name)?.forwardsOffers;
   }
 
   /** The members whose offers would be in the map, which has no record of them so far. */
@@ -77,12 +77,12 @@ export class Offers<M extends OfferMap = OfferMap> {
 
   onMemberChange(member: OfferingMember): void {
     const { name } = member;
-    if (name === this.#port.node || this.#isEnded) return;
+    if (this.#isEnded) return;
     const isLiving = member.status <= STATUS.suspect;
-    if (isLiving && !member.forwardsOffers) this.#droppers.add(name);
+    if (isLiving && !(member.forwardsOffers && member.isRepaired)) this.#droppers.add(name);
     else this.#droppers.delete(name);
-    if (isLiving) this.#readRow(member);
-    else this.#noteGone(name);
+    if (!isLiving) this.#noteGone(name);
+    else if (name !== this.#port.node) this.#readRow(member);
     if (this.#droppers.size > 0) this.#openMap();
     this.#own.setRowsDropped(this.#droppers.size > 0);
   }

@@ -10,6 +10,7 @@ export interface OfferingMember {
   readonly startedMs: number;
   readonly offers?: string;
   readonly forwardsOffers?: boolean;
+  readonly isRepaired?: boolean;
 }
 
 /** Gets an offer that is new or has changed. `value` is undefined when the offer has ended. */
@@ -30,6 +31,7 @@ export interface OffersPort<M extends OfferMap = OfferMap> {
   readonly startedMs: number;
   readonly clock: Clock;
   members(): readonly OfferingMember[];
+  member(name: string): OfferingMember | undefined;
   /** The most bytes of a complete row of ours. */
   readonly rowBytes: number;
   setRow(row: string): void;

@@ -47,11 +47,26 @@ describe('offers', () => {
     expect(withMap(sim)).toEqual(['n0', 'n1', 'n2', 'n3']);
   });
 
-  it('with a profile that only gossips, they use the map', async () => {
-    const sim = joined(3, { seed: 1, profile: 'lan' });
+  it.each(['lan', 'fast'])('beside a reader that only gossips, they use the map (%s)', async (profile) => {
+    const sim = joined(2, { seed: 1, profile });
+    sim.addNode('n2', { seeds: ['n1'], tuning: { urgentNews: false } });
+    await sim.untilAsync(() => sim.isConverged(), 5000);
+    const { incarnation } = sim.cluster('n0').self;
     await registryOf(sim, 'n0').register({ name: 'web', port: 1 });
     await untilAllList(sim, 1);
-    expect(withMap(sim)).toHaveLength(3);
+    expect([withMap(sim).length, sim.cluster('n0').self.incarnation]).toEqual([3, incarnation]);
+  });
+
+  it('with a profile that only gossips, the traffic of a map does not use up the retransmissions of a row', async () => {
+    for (const seed of seedsTo(8)) {
+      const sim = joined(3, { seed, profile: 'lan' });
+      const [map] = ['n0', 'n1'].map((name) => sim.cluster(name).map('busy'));
+      await sim.runAsync(5000);
+      const asks = Array.from({ length: 30 }, () => map.exchange('n1'));
+      void sim.cluster('n0').setTags({ role: 'db' });
+      await sim.untilAsync(Promise.allSettled(asks), 5000);
+      await sim.untilAsync(() => sim.cluster('n2').member('n0').tags.role === 'db', 1500);
+    }
   });
 
   it('beside a memberlist member they use the map, and are still found after it has gone', async () => {

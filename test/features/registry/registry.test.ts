@@ -1,5 +1,6 @@
 // The registry on simulated clusters: the same objects as in production, in virtual time.
 import { describe, expect, expectTypeOf, it } from 'vitest';
+import { WORKERS_MAX } from '../../../src/features/offers/row.ts';
 import { INSTANCES_MAX } from '../../../src/features/registry/record.ts';
 import type { Registry, RegistryOptions } from '../../../src/features/registry/registry.ts';
 import type { Instance, InstanceChange } from '../../../src/features/registry/types.ts';
@@ -221,12 +222,13 @@ describe('a registry', () => {
     sim.cluster('n0').map('hearsay.services', { limits: { ownRecords: 1_000_000 } });
     const heard = sim.cluster('n1').registry();
     const offers = sim.cluster('n0').offers();
-    for (let port = 1; port <= 6000; port++) offers.set(`web:${port}`, '{"b":1}');
+    const recordsMax = 4 * (INSTANCES_MAX + WORKERS_MAX);
+    for (let port = 1; port <= recordsMax + 2000; port++) offers.set(`web:${port}`, '{"b":1}');
     await sim.runAsync(3000);
     await sim.cluster('n2').registry().register({ name: 'db', port: 1 });
     await sim.untilAsync(() => ids(heard, 'db').length === 1, 2000);
     expect(heard.instances('web').length).toBe(INSTANCES_MAX);
-    expect(sim.cluster('n1').map('hearsay.services').stats.records).toBeLessThan(4 * INSTANCES_MAX + 100);
+    expect(sim.cluster('n1').map('hearsay.services').stats.records).toBeLessThan(recordsMax + 100);
   });
 
   it('register() names every wrong field, and refuses a record that is too long for the others', async () => {

@@ -35,8 +35,8 @@ export function openOffers(cluster: OffersNode, bridge: Bridge, clock: Clock): C
     startedMs: cluster.self.startedAt ?? 0,
     clock,
     members: () => bridge.members(),
-    // Without the fast profile, a row spreads more slowly than a map.
-    rowBytes: bridge.member(cluster.name)?.isRepaired ? offersRoom(bytesOf(cluster.name).length) : 0,
+    member: (name) => bridge.member(name),
+    rowBytes: offersRoom(bytesOf(cluster.name).length),
     // The call fails only when the node has ended, and its offers with it.
     setRow: (row) => void bridge.call('setOffers', bytesOf(row)).catch(() => undefined),
     // An operator's request may have opened the map already, and options are given only when a map is opened.

@@ -93,8 +93,9 @@ export class Unicast {
       end += SENDER_TAG_BYTES;
     }
     const flags = slot < 0 ? 0 : this.#outbox.flagsOf(slot);
-    // As with a ping, membership updates may be added to a layer's message.
-    const piggyback = isBare ? 0 : SEND.piggyback | (flags & SEND.extended);
+    // A burst of a layer's messages to one member can use up all retransmissions of an update. Only the fast profile
+    // has other ways to spread it.
+    const piggyback = isBare || !self.isFast ? 0 : SEND.piggyback | (flags & SEND.extended);
     const wanted = type === MESSAGE.user ? flags & SEND.crc : piggyback;
     outbox.commit(end, to, wanted);
   }
