@@ -5,7 +5,12 @@
 export const TEXT_CHARACTERS = 1000;
 const FIELDS_MAX = 64;
 const DEPTH_MAX = 8;
-const SECRET_NAME = /passw|passphrase|secret|token|credential|cookie|authorization|^auth$|(api|private).?key/i;
+const SECRET_NAME =
+  /passw|passphrase|secret|token|credential|cookie|authorization|^(auth|pass|pwd)$|(api|private).?key/i;
+/** These are secrets only in the query of a URL. */
+const SECRET_IN_QUERY = /^[?&](key|sig|.*signature)$/i;
+/** A parameter of a URL or a connection string, with its separator. */
+const PARAMETER = /(^|[?&;\s])([\w.[\]-]+)=[^?&;\s]+/g;
 const URL_LOGIN = /\/\/[^\s/]*@/g;
 const NO_TEXT = '[object Object]';
 const REDACTED = '[redacted]';
@@ -42,7 +47,7 @@ function copyOf(key: string, value: unknown, left: { characters: number }, depth
   left.characters -= key.length + 1 + (typeof value === 'string' ? value.length : 0);
   if (left.characters < 0 || depth > DEPTH_MAX) throw new RangeError('too large');
   if (SECRET_NAME.test(key) && (typeof value === 'string' || Object(value) === value)) return REDACTED;
-  if (typeof value === 'string') return value.replace(URL_LOGIN, `//${REDACTED}@`);
+  if (typeof value === 'string') return withoutSecrets(value);
   if (typeof value === 'bigint') return String(value);
   if (typeof value === 'function' || typeof value === 'symbol') throw new TypeError('not data');
   if (typeof value !== 'object' || value === null) return value;
@@ -51,4 +56,12 @@ function copyOf(key: string, value: unknown, left: { characters: number }, depth
   // Object.prototype is another object inside a test runner's own realm, so count the prototypes.
   if (Object.getPrototypeOf(Object.getPrototypeOf(value) ?? Object.prototype)) throw new TypeError('not data');
   return Object.fromEntries(Object.entries(value).map(([name, item]) => [name, copyOf(name, item, left, depth + 1)]));
+}
+
+function withoutSecrets(text: string): string {
+  return text
+    .replace(URL_LOGIN, `//${REDACTED}@`)
+    .replace(PARAMETER, (all, separator: string, name: string) =>
+      SECRET_NAME.test(name) || SECRET_IN_QUERY.test(separator + name) ? `${separator}${name}=${REDACTED}` : all,
+    );
 }

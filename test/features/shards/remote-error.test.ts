@@ -91,6 +91,19 @@ test('credentials of clients and drivers do not travel', () => {
   expect(sent(thrown)).toMatchObject({ options: { retries: 2 }, input: 'postgres://[redacted]@db/shop', token: 17 });
 });
 
+test.each([
+  ['url', 'https://api/v1?q=1&api_key=hunter2&page=2', 'https://api/v1?q=1&api_key=[redacted]&page=2'],
+  ['path', '/maps?key=hunter2', '/maps?key=[redacted]'],
+  ['url', '//bucket/a?X-Amz-Signature=hunter2&sig=hunter2', '//bucket/a?X-Amz-Signature=[redacted]&sig=[redacted]'],
+  ['input', 'Server=db;Pwd=hunter2;Encrypt=true', 'Server=db;Pwd=[redacted];Encrypt=true'],
+  ['input', 'host=db password=hunter2 port=1', 'host=db password=[redacted] port=1'],
+  ['url', '/login?next=/a?token=hunter2', '/login?next=/a?token=[redacted]'],
+  ['pass', 'hunter2', '[redacted]'],
+  ['key', 'shard key=7&design=a', 'shard key=7&design=a'],
+])('the field %s with %s arrives as %s', (name, value, expected) => {
+  expect(sent(errorWith({ [name]: value }))[name]).toBe(expected);
+});
+
 test('a program that logs or serializes the error does not pass its objects on', () => {
   const error = sent(errorWith({ status: 401, command: { name: 'auth', args: ['hunter2'] } }));
   expect(error.command.args).toEqual(['hunter2']);
