@@ -20,6 +20,8 @@ export class Slots {
   #offered = 0;
   /** The time since the latest start of a job, ms. It is counted in ticks, which run while a solo job waits or runs. */
   #quietMs = 0;
+  /** For how long solo jobs have asked for this worker in vain, ms. It is counted in ticks too. */
+  #askedMs: number | undefined;
   /** True after a solo job, so that a series of them does not starve the others. */
   #isOrdinaryTurn = false;
 
@@ -30,7 +32,10 @@ export class Slots {
   /** Takes a slot for a job. Returns false when the job cannot start. */
   take(session: Session, job: object, isSolo: boolean): boolean {
     if (!this.#hasRoom(session, isSolo)) return false;
-    if (isSolo) this.solo = job;
+    if (isSolo) {
+      this.solo = job;
+      this.#askedMs = undefined;
+    }
     this.#quietMs = 0;
     this.running++;
     assert(this.running + this.#offered <= this.concurrency, 'a job runs in a free slot');
@@ -51,6 +56,7 @@ export class Slots {
 
   onTick(): void {
     this.#quietMs += TICK_MS;
+    if (this.#askedMs !== undefined) this.#askedMs += TICK_MS;
     if (this.solo && this.#offered === 0 && this.#quietMs >= SOLO_MS) this.#endSolo();
   }
 
@@ -58,6 +64,8 @@ export class Slots {
   deal(sessions: Map<string, Session>): void {
     if (this.#isOrdinaryTurn) this.#dealOrdinary(sessions);
     this.#isOrdinaryTurn = false;
+    const askedMs = this.#askedMs ?? 0;
+    this.#askedMs = undefined;
     let isDraining = false;
     for (const session of sessions.values()) {
       if (session.solo === SOLO.no || session.awayMs !== undefined || !this.#isOpenTo(session)) continue;
@@ -66,7 +74,9 @@ export class Slots {
         this.solo = session;
         session.isSolo = true;
       }
-      isDraining ||= session.solo === SOLO.drain;
+      this.#askedMs = askedMs;
+      // The worker that the sender has chosen to drain may be full of long jobs, or blocked.
+      isDraining ||= session.solo === SOLO.drain || askedMs >= 2 * SOLO_MS;
     }
     if (!isDraining) this.#dealOrdinary(sessions);
   }

@@ -226,6 +226,27 @@ test.each([5000, 600_000])('last attempts of %i ms beside a long job hold no job
   await sim.untilAsync(() => runs.filter(({ attempt }) => attempt === 2).length === lost.length, 8 * SOLO_MS);
 });
 
+// Guarantee job-3
+test.each(['bc', 'cb'])(
+  'a last attempt does not wait for a worker that is full of long jobs (%s)',
+  LONG,
+  async (names) => {
+    const { sim, runs, work, submit, untilRuns } = startWorld(['s', 't', 'a', 'b', 'c']);
+    work('a');
+    void submit('s', 'lost', 60_000, { attempts: 2 });
+    await untilRuns(1);
+    work(names[0], 2);
+    for (const i of upTo(2)) void submit('t', `long ${i}`, 6_000_000);
+    await untilRuns(3);
+    // These overlap, so their worker is never idle.
+    work(names[1], 2);
+    for (const i of upTo(100)) void submit('t', i, i === 0 ? 1000 : 2000);
+    await untilRuns(5);
+    sim.crash('a', { closeSockets: true });
+    await sim.untilAsync(() => runs.some(({ attempt }) => attempt === 2), 4 * SOLO_MS);
+  },
+);
+
 // Guarantee job-4
 test.each([
   ['pause', 40_000, 1],
