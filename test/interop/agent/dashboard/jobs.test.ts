@@ -41,7 +41,12 @@ test('an operator sees jobs and slots, and is told when the figures lack a membe
   expect(JSON.parse(json.output)).toMatchObject([{ name: 'invoices', waiting: 7, slots: 4 }]);
   expect((await machine.run(['jobs', 'mails'])).output).toBe('no member reports jobs named "mails"\n');
 
-  const mute = await Cluster.start({ ...common, name: 'mute', tuning: { extensions: false }, seeds: [sender.self.address] });
+  const mute = await Cluster.start({
+    ...common,
+    name: 'mute',
+    tuning: { extensions: false },
+    seeds: [sender.self.address],
+  });
   onTestFinished(() => mute.stop());
   const missing = 'Jobs and slots may be missing: 3 of 4 members have reported all of theirs.';
   const phone = await openPage(browser, `${url}/#programs`, { width: 390, scheme: 'dark', isPhone: true });
