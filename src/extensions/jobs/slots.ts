@@ -8,6 +8,8 @@ import { BATCH_MAX, SOLO } from './wire.ts';
  * Otherwise one long job would stall its worker, and one that awaits another job could do so forever.
  */
 export const SOLO_MS = 10_000;
+/** A solo job keeps the next one waiting for longer, because it is the likeliest to kill this worker, ms. */
+export const NEXT_SOLO_MS = 600_000;
 
 /** The slots of a worker. A solo job takes one of them, and keeps the others empty. */
 export class Slots {
@@ -18,6 +20,8 @@ export class Slots {
   /** The session with a solo offer, or the running solo job. */
   solo: object | undefined;
   #offered = 0;
+  /** The latest solo job with its age, until it ends or reaches NEXT_SOLO_MS. */
+  #latestSolo: { readonly job: object; ms: number } | undefined;
   /** The time since the latest start of a job, ms. It is counted in ticks, which run while a solo job waits or runs. */
   #quietMs = 0;
   /** For how long solo jobs have asked for this worker in vain, ms. It is counted in ticks too. */
@@ -34,6 +38,7 @@ export class Slots {
     if (!this.#hasRoom(session, isSolo)) return false;
     if (isSolo) {
       this.solo = job;
+      this.#latestSolo = { job, ms: 0 };
       this.#askedMs = undefined;
     }
     this.#quietMs = 0;
@@ -44,6 +49,7 @@ export class Slots {
 
   free(job: object): void {
     this.running--;
+    if (this.#latestSolo?.job === job) this.#latestSolo = undefined;
     if (this.solo === job) this.#endSolo();
   }
 
@@ -56,6 +62,8 @@ export class Slots {
 
   onTick(): void {
     this.#quietMs += TICK_MS;
+    if (this.#latestSolo) this.#latestSolo.ms += TICK_MS;
+    if (this.#latestSolo && this.#latestSolo.ms >= NEXT_SOLO_MS) this.#latestSolo = undefined;
     if (this.#askedMs !== undefined) this.#askedMs += TICK_MS;
     if (this.solo && this.#offered === 0 && this.#quietMs >= SOLO_MS) this.#endSolo();
   }
@@ -67,7 +75,7 @@ export class Slots {
     const askedMs = this.#askedMs ?? 0;
     this.#askedMs = undefined;
     let isDraining = false;
-    for (const session of sessions.values()) {
+    for (const session of this.#latestSolo ? [] : sessions.values()) {
       if (session.solo === SOLO.no || session.awayMs !== undefined || !this.#isOpenTo(session)) continue;
       if (session.isPolling && this.#hasRoom(session, true)) {
         this.#offer(sessions, session);
@@ -111,6 +119,6 @@ export class Slots {
 
   #hasRoom(session: Session, isSolo: boolean): boolean {
     if (this.running + this.#offered >= this.concurrency || this.solo || !this.#isOpenTo(session)) return false;
-    return !isSolo || (this.#offered === 0 && (this.running === 0 || this.#quietMs >= SOLO_MS));
+    return !isSolo || (this.#offered === 0 && !this.#latestSolo && (this.running === 0 || this.#quietMs >= SOLO_MS));
   }
 }

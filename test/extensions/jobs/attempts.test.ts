@@ -3,7 +3,7 @@ import { expect, test, vi } from 'vitest';
 import { jobs } from '../../../src/extensions/jobs/index.ts';
 import { JobQueue } from '../../../src/extensions/jobs/job-queue.ts';
 import { UNCOUNTED_ATTEMPTS } from '../../../src/extensions/jobs/sender.ts';
-import { SOLO_MS } from '../../../src/extensions/jobs/slots.ts';
+import { NEXT_SOLO_MS, SOLO_MS } from '../../../src/extensions/jobs/slots.ts';
 import { LONG } from '../../helpers/long.ts';
 import { startWorld, upTo } from './world.ts';
 
@@ -118,7 +118,7 @@ test('a job that makes each of its workers shut down is rejected in the end', LO
 });
 
 /** Workers with eight slots, which restart after the job 'poison' has killed them. */
-function startPoisoned(names: string[]) {
+function startPoisoned(names: string[], killsAfterMs: number) {
   const world = startWorld(['s', 't', ...names]);
   const { sim, queue, delay } = world;
   const starts = [];
@@ -127,7 +127,7 @@ function startPoisoned(names: string[]) {
     const handler = async ({ key, ms }, { attempt }) => {
       running.add(key);
       starts.push({ key, attempt, name, with: [...running] });
-      if (key === 'poison') void delay('clock', 50).then(() => restart(name));
+      if (key === 'poison') void delay('clock', killsAfterMs).then(() => restart(name));
       await delay(name, ms);
       running.delete(key);
       return key;
@@ -145,10 +145,19 @@ function startPoisoned(names: string[]) {
 }
 
 // Guarantee job-10
-test('a job that kills its workers takes no other job with it', async () => {
-  const { starts, submit, outcomes } = startPoisoned(['a']);
-  const calls = [0, 1, 2, 'poison', 3, 4, 5, 6].map((key) => submit('s', key, 200));
-  expect((await outcomes(calls)).map((one) => one.code ?? one)).toEqual([0, 1, 2, 'ERR_OUTCOME_UNKNOWN', 3, 4, 5, 6]);
+test.each([200, 60_000])('a job that kills its workers takes no job of %i ms with it', LONG, async (ms) => {
+  const { starts, submit, outcomes } = startPoisoned(['a'], ms / 4);
+  const calls = [0, 1, 2, 'poison', 3, 4, 5, 6].map((key) => submit('s', key, ms));
+  expect((await outcomes(calls, 600_000)).map((one) => one.code ?? one)).toEqual([
+    0,
+    1,
+    2,
+    'ERR_OUTCOME_UNKNOWN',
+    3,
+    4,
+    5,
+    6,
+  ]);
   expect(starts.filter(({ attempt }) => attempt === 3).map((one) => one.with.length)).toEqual(upTo(8).map(() => 1));
 });
 
@@ -210,20 +219,23 @@ test.each(['s', 'b'])('a last attempt of %s runs alone at first, and can then aw
 });
 
 // Guarantee job-3
-test.each([5000, 600_000])('last attempts of %i ms beside a long job hold no job up for long', LONG, async (ms) => {
+test.each([5000, 3_000_000])('last attempts of %i ms beside a long job hold no job up for long', LONG, async (ms) => {
   const { sim, runs, work, submit, outcomes, untilRuns } = startWorld(['s', 't', 'a', 'b']);
   work('a', 8);
-  const lost = upTo(8).map((i) => submit('s', i, ms, { attempts: 2 }));
-  await untilRuns(8);
+  const lost = upTo(ms > NEXT_SOLO_MS ? 2 : 8).map((i) => submit('s', i, ms, { attempts: 2 }));
+  await untilRuns(lost.length);
   work('b', 50);
   void submit('t', 'long', 6_000_000);
-  await untilRuns(9);
+  await untilRuns(lost.length + 1);
   sim.crash('a', { closeSockets: true });
   for (const i of upTo(4)) {
     await sim.runAsync(1000);
     await outcomes([submit('t', `short ${i}`)], 2 * SOLO_MS + 1000);
   }
-  await sim.untilAsync(() => runs.filter(({ attempt }) => attempt === 2).length === lost.length, 8 * SOLO_MS);
+  await sim.untilAsync(
+    () => runs.filter(({ attempt }) => attempt === 2).length === lost.length,
+    NEXT_SOLO_MS + SOLO_MS,
+  );
 });
 
 // Guarantee job-3
