@@ -95,7 +95,8 @@ describe.runIf(nativeUdp() !== undefined && process.platform === 'linux')(
       seen.alarms = 0;
       offload.send(Uint8Array.of(2), peer, 8, 250);
       heartbeatTable.setClock(1000, false);
-      await until(() => expect(seen).toMatchObject({ alarms: 1, sent: ['127.0.0.1 2'] }));
+      // The earlier alarm repeats until it is handled, so on a busy machine a repeat can still arrive.
+      await until(() => expect([seen.alarms > 0, seen.sent]).toEqual([true, ['127.0.0.1 2']]));
       expect(heartbeatTable.alarmMs).toBe(8);
     });
 
