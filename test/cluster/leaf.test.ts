@@ -2,7 +2,6 @@
 
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { setImmediate as nextTurn } from 'node:timers/promises';
 import { Cluster, type Leaf, type LeafOptions } from 'hearsay';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { freePort } from '../../scripts/helpers/programs.mjs';
@@ -88,9 +87,7 @@ describe('a leaf on sockets', () => {
   it('reads maps and services also when the program of its core member has not opened them', LONG, async () => {
     const [a, b] = await startNodes(['a', 'b']);
     a.map('settings').set('colour', 'red');
-    // An instance of this size is in a map, which shows when b has opened its registry.
-    await a.registry().register({ name: 'web', port: 8080, meta: { text: 'x'.repeat(600) } });
-    while (b.member('a').incarnation < 2) await nextTurn();
+    await a.registry().register({ name: 'web', port: 8080 });
     const phone = await leaf(b);
     // Members hear a moment later that a program has opened its first map.
     let colour: Uint8Array | undefined;
