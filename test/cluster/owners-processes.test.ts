@@ -51,7 +51,8 @@ async function pauseOwner(options) {
   let key = 0;
   while ((await add(`${key}`)) !== '1 a') key++;
   hosts[0].signal('SIGSTOP');
-  await expect.poll(() => witness.member('a').status, POLL).toBe('dead');
+  // The member table shows the death before the shards have got its event.
+  await new Promise((resolve) => witness.on('dead', ({ name }) => name === 'a' && resolve()));
   return { add: (timeoutMs) => add(`${key}`, timeoutMs), resume: () => hosts[0].signal('SIGCONT') };
 }
 
