@@ -106,6 +106,8 @@ it('a flood of writes delays neither a topic nor the registry', async () => {
     await ours.register({ name: 'web', port: 1 + id });
     await write(30, { everyMs: 3, burst: 30 });
     expect(theirs.instances('web')).toHaveLength(1 + id);
+    // A member announces at most ten changes of its instances per second.
+    await write(70);
   }
   expect(heard.ids).toEqual(range(10));
   expect(Math.max(...heard.lateMs)).toBeLessThan(10);
