@@ -32,7 +32,7 @@ export function fireTimer(parts: EngineParts, nowMs: number, timer: Timer): void
       parts.ring.checkSuccessor(nowMs, lateMs, timer.subject === 1);
       break;
     case TIMER.ringSuccessor:
-      parts.ring.probeNext();
+      parts.ring.probeNext(nowMs);
       break;
     case TIMER.urgentNews:
       parts.fast?.tick(nowMs, lateMs);

@@ -1,6 +1,7 @@
 // @module-tag long
 import { describe, expect, it, vi } from 'vitest';
 import { Fleet, SERVICE } from '../../../scripts/sim/mass-start.ts';
+import { Ring } from '../../../src/core/protocol/detector/ring.ts';
 import { JoinLists } from '../../../src/core/protocol/fast/join-lists.ts';
 import { ringPosition } from '../../../src/core/util/ring.ts';
 import { STATUS } from '../../../src/core/wire/constants.ts';
@@ -98,6 +99,21 @@ describe.for(SEEDS)('a mass start (seed %i)', SWEEP, (seed) => {
     await fleet.sim.runAsync(8000);
     lists.mockRestore();
     expect(fleet.falseDeaths.filter((line) => line.startsWith('n59:'))).toEqual([]);
+  });
+
+  it('starts no ring probe at a newcomer that gets heartbeats before its list', async () => {
+    const wakes = vi.spyOn(Ring.prototype, 'wake');
+    const { sim } = await beforeList(60);
+    const lists = vi.spyOn(JoinLists.prototype, 'tick').mockReturnValue();
+    await sim.runAsync(1000);
+    const { stats } = sim.node('n59').engine;
+    const before = stats.ringProbesSent;
+    // A successor that has its list already stops vouching for the members ahead of it.
+    for (const ring of new Set(wakes.mock.contexts))
+      for (const isWatching of [true, false]) ring.onUnknownSender(sim.nowMs, Buffer.from('listed'), isWatching);
+    await sim.runAsync(1000);
+    for (const spy of [wakes, lists]) spy.mockRestore();
+    expect(stats.ringProbesSent).toBe(before);
   });
 
   // registry-4

@@ -68,7 +68,7 @@ export class RingProbe extends Ping<ProbeParts> {
   /** The ping that probers of other zones send for us. */
   #remotePing: Ping | undefined;
   #hasRemoteAck = false;
-  /** True when the member cannot send heartbeats yet, and its host has accepted a connection in their place. */
+  /** True when the member sends us no heartbeats, and its host has accepted a connection in their place. */
   #isConnected = false;
 
   constructor(parts: ProbeParts, ring: Ring, slot: number, waitedMs: number) {
@@ -102,8 +102,8 @@ export class RingProbe extends Ping<ProbeParts> {
 
   /** While heartbeats are a proof of life, the probe of a successor ends as soon as none is missing any more. */
   get #isSatisfied(): boolean {
-    if (this.#isSecondProbe || !this.port.context.heartbeatProof.isAccepted) return false;
-    return this.#isConnected || this.#ring.isSatisfied(this);
+    if (!this.port.context.heartbeatProof.isAccepted) return false;
+    return this.#isConnected || (!this.#isSecondProbe && this.#ring.isSatisfied(this));
   }
 
   override onAck(nowMs: number, ext: number): void {
@@ -135,7 +135,7 @@ export class RingProbe extends Ping<ProbeParts> {
     if (this.#isDirect) {
       this.#take('timeout');
       this.#ring.onTimeout(this);
-      this.#connectIfUnlisted(nowMs);
+      this.#connectIfUnheard(nowMs);
     }
     const isConfirming = this.stage === 'confirming';
     if (!isConfirming && isLateOnRing(config, lateMs)) this.endAt(this.endMs + lateProbersMs(config, lateMs));
@@ -254,10 +254,14 @@ export class RingProbe extends Ping<ProbeParts> {
     if (!RING_PROBE.isFinal(this.stage)) this.#take(event);
   }
 
-  /** A member that awaits its join list does not know us. So while it is busy, only its host shows that it runs. */
-  #connectIfUnlisted(nowMs: number): void {
+  /**
+   * A member sends us no heartbeats if it is not our successor, or still awaits its join list. So while it is busy, only
+   * its host shows that it runs.
+   */
+  #connectIfUnheard(nowMs: number): void {
     const { config, heartbeatProof } = this.port.context;
-    if (config.disableTcpPings || !heartbeatProof.isAccepted || !this.#ring.awaitsList(nowMs, this)) return;
+    if (config.disableTcpPings || !heartbeatProof.isAccepted) return;
+    if (!this.#isSecondProbe && !this.#ring.awaitsList(nowMs, this)) return;
     this.viaStream(
       nowMs + config.tcpTimeoutMs,
       () => {},

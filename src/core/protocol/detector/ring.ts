@@ -154,8 +154,9 @@ export class Ring {
   }
 
   /** Probes the next successor without waiting for the next interval. */
-  probeNext(): void {
+  probeNext(nowMs: number): void {
     this.#successorToken = 0;
+    if (this.#sleeps(nowMs)) return;
     this.#skipped++;
     this.#probeSuccessor();
   }
@@ -356,11 +357,13 @@ export class Ring {
    * would tell it about us.
    */
   awaitsList(nowMs: number, member: Neighbour): boolean {
-    return this.#context.joinBurst.phase(nowMs) >= BURST.listExpected && !this.heartbeats.hasHeard(member);
+    return this.#context.joinBurst.phase(nowMs) >= BURST.batched && !this.heartbeats.hasHeard(member);
   }
 
   #probeSuccessor(): void {
     if (this.#isStale) this.findNeighbours();
+    // The first probe after a join list can precede the first tick().
+    this.#context.heartbeatProof.noteChanges();
     if (this.#successor.slot >= 0) this.probe(this.#successor.slot);
   }
 

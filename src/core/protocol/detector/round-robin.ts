@@ -23,8 +23,6 @@ const IDLE_PROBE_PERIODS = 4;
 const PROOF_PERIODS = 8;
 /** We give up on the join list of a seed that has answered none of this many pings in a row. */
 const SEED_PINGS_MAX = 3;
-/** A longer list keeps its seed busy for longer, so a member allows one more ping for this many earlier joiners. */
-const JOINERS_PER_SEED_PING = 64;
 
 /**
  * SWIM's round-robin probing (protocol §11). Each protocol period starts the next probe, even if earlier ones are still
@@ -114,7 +112,7 @@ export class RoundRobin {
   #pingSeed(nowMs: number, slot: number): void {
     this.#seedPing ??= new Ping(this.#parts, slot, () => this.#endSeedPing());
     const { context, direct } = this.#parts;
-    if (this.#seedPingsSent++ >= SEED_PINGS_MAX + Math.floor(context.joinBurst.rank / JOINERS_PER_SEED_PING)) {
+    if (this.#seedPingsSent++ >= SEED_PINGS_MAX) {
       context.joinBurst.onGone(nowMs, slot);
       return;
     }
