@@ -109,8 +109,8 @@ describe.for(SEEDS)('a mass start (seed %i)', SWEEP, (seed) => {
     const { stats } = sim.node('n59').engine;
     const before = stats.ringProbesSent;
     // A successor that has its list already stops vouching for the members ahead of it.
-    for (const ring of new Set(wakes.mock.contexts))
-      for (const isWatching of [true, false]) ring.onUnknownSender(sim.nowMs, Buffer.from('listed'), isWatching);
+    for (const [ring, nowMs] of new Map(wakes.mock.contexts.map((one, i) => [one, wakes.mock.calls[i][0]])))
+      for (const isWatching of [true, false]) ring.onUnknownSender(nowMs, Buffer.from('listed'), isWatching);
     await sim.runAsync(1000);
     for (const spy of [wakes, lists]) spy.mockRestore();
     expect(stats.ringProbesSent).toBe(before);
