@@ -4,7 +4,7 @@ import type { Job } from './job-queue.ts';
 import { type Loss, type PoolPort, RemoteWorker, type SenderPort } from './remote-worker.ts';
 import { type LateReport, SOLO } from './wire.ts';
 
-/** While jobs wait, twice as many workers are asked for a slot after each such time, ms. */
+/** While a job waits, one more worker is asked for a slot in each such time, in doubling steps, ms. */
 const WIDEN_MS = 2;
 
 /** A sender's sessions with the workers of its name. It asks them for slots. */
@@ -135,7 +135,7 @@ export class WorkerPool implements PoolPort {
     this.#isWidening = true;
     const { queue, channel } = this.#sender;
     const { first } = queue;
-    channel.timers.after(WIDEN_MS, () => {
+    channel.timers.after(WIDEN_MS * this.#breadth, () => {
       this.#isWidening = false;
       if (first && queue.first === first) this.#breadth *= 2;
       this.#search();
