@@ -79,8 +79,6 @@ export class RemoteWorker {
   readonly #sender: SenderPort;
   readonly #pool: PoolPort;
   readonly #session: number;
-  /** True for a worker of 0.8.0, at which last attempts take ordinary slots. */
-  readonly #ignoresSolo: boolean;
   /** The jobs that were sent and have no result yet, by serial. */
   readonly #jobs = new Map<number, Job>();
   readonly #aborts: number[] = [];
@@ -105,7 +103,11 @@ export class RemoteWorker {
     this.member = member;
     this.offer = offer;
     this.#session = session;
-    this.#ignoresSolo = offer === undefined;
+  }
+
+  /** A worker of 0.8.0 gives ordinary slots to last attempts. */
+  get #ignoresSolo(): boolean {
+    return this.offer === undefined;
   }
 
   askForSlots(): void {
