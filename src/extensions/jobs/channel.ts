@@ -15,6 +15,8 @@ export interface Shared {
   readonly timers: Timers;
   readonly held: HeldPolls;
   readonly directory: Directory;
+  /** They outlive a name's sender, so that its successor repeats no id of a job or a session. */
+  readonly serials: { job: number; session: number };
 }
 
 /** True once a member has left or stopped. Its shutdown may have begun long before. */
@@ -36,15 +38,17 @@ export class Channel implements Shared {
   readonly timers: Timers;
   readonly held: HeldPolls;
   readonly directory: Directory;
+  readonly serials: Shared['serials'];
   readonly name: string;
   readonly topic: string;
   #warnings: Map<string, number> | undefined;
 
-  constructor({ cluster, timers, held, directory }: Shared, name: string) {
+  constructor({ cluster, timers, held, directory, serials }: Shared, name: string) {
     this.cluster = cluster;
     this.timers = timers;
     this.held = held;
     this.directory = directory;
+    this.serials = serials;
     this.name = name;
     this.topic = `hearsay.jobs.${name}`;
   }

@@ -80,6 +80,15 @@ export class Endpoint {
     void this.#worker?.close();
   }
 
+  /** Releases the sender if it has had nothing to do since the previous call. */
+  sweep(): void {
+    const sender = this.#sender;
+    if (!sender) return;
+    if (!sender.wasUsed && sender.isIdle) this.#sender = undefined;
+    sender.wasUsed = false;
+    this.#releaseIfUnused();
+  }
+
   #releaseIfUnused(): void {
     if (this.#sender || this.#worker) return;
     this.#channel.cluster.answer(undefined, { topic: this.#channel.topic });

@@ -5,14 +5,19 @@ import { Endpoint } from './endpoint.ts';
 import { HeldPolls } from './held-polls.ts';
 import { Timers } from './timers.ts';
 
+/** A sender that has not been used for this long may be released, ms. Until then, scrapes can read its counters. */
+export const UNUSED_NAME_MS = 300_000;
+
 /** The jobs of all names at one member. */
 export class MemberJobs implements Shared {
   readonly cluster: Cluster;
   readonly timers: Timers;
   readonly held = new HeldPolls();
   readonly directory: Directory;
+  readonly serials = { job: 0, session: 0 };
   /** Only the names that have a sender or a worker here. */
   readonly #endpoints = new Map<string, Endpoint>();
+  #sweptMs = Number.NEGATIVE_INFINITY;
 
   static of(cluster: Cluster): MemberJobs {
     cluster.jobWorkers.state ??= new MemberJobs(cluster);
@@ -39,6 +44,7 @@ export class MemberJobs implements Shared {
   endpoint(name: string): Endpoint {
     let endpoint = this.#endpoints.get(name);
     if (!endpoint) {
+      this.#sweep();
       endpoint = new Endpoint(this, name, () => this.#endpoints.delete(name));
       this.#endpoints.set(name, endpoint);
     }
@@ -48,5 +54,13 @@ export class MemberJobs implements Shared {
   stop(): void {
     this.timers.stop();
     for (const endpoint of this.#endpoints.values()) endpoint.stop();
+  }
+
+  /** Only a new name adds memory, so this needs no timer. */
+  #sweep(): void {
+    const nowMs = this.timers.clock.now();
+    if (nowMs - this.#sweptMs < UNUSED_NAME_MS) return;
+    this.#sweptMs = nowMs;
+    for (const endpoint of this.#endpoints.values()) endpoint.sweep();
   }
 }

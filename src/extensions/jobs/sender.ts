@@ -28,9 +28,12 @@ export class Sender implements SenderPort {
   readonly queue = new JobQueue();
   readonly soloQueue = new JobQueue();
   readonly pool: WorkerPool;
+  /** Set whenever a job settles. */
+  wasUsed = true;
   readonly #signals = new WatchedSignals<Job>((job, signal) => this.#abort(job, signal));
   readonly #counters = { finished: 0, failed: 0, repeated: 0 };
-  #serial = 0;
+  /** The calls that are inside interceptors, which may wait before their jobs enter the queue. */
+  #intercepted = 0;
   #bytes = 0;
   /** Ticks pass only while jobs wait and there is no worker. */
   #tick = 0;
@@ -45,6 +48,10 @@ export class Sender implements SenderPort {
 
   get waiting(): number {
     return this.queue.size + this.soloQueue.size;
+  }
+
+  get isIdle(): boolean {
+    return this.#bytes === 0 && this.#intercepted === 0 && this.pool.isIdle;
   }
 
   get stats(): Omit<JobStats, 'name' | 'running' | 'slots'> {
@@ -64,7 +71,9 @@ export class Sender implements SenderPort {
     if (interceptors.isEmpty) return clock.during(this.#enqueue(json, size, settings, undefined));
     const headers = { method: 'submit' };
     const call = { side: 'caller', name, key: settings.id ?? '', from: cluster.name, headers } as const;
-    return clock.during(interceptors.around(call, () => this.#enqueue(json, size, settings, headers)));
+    this.#intercepted++;
+    const result = interceptors.around(call, () => this.#enqueue(json, size, settings, headers));
+    return clock.during(result.finally(() => this.#intercepted--));
   }
 
   resolve(job: Job, result: unknown): void {
@@ -138,7 +147,7 @@ export class Sender implements SenderPort {
       const job: Job = {
         text,
         bytes: bytes + ENTRY_BYTES,
-        serial: ++this.#serial,
+        serial: ++this.channel.serials.job,
         settings,
         cost,
         submittedMs: this.channel.timers.clock.now(),
@@ -186,6 +195,7 @@ export class Sender implements SenderPort {
   #settle(job: Job): boolean {
     if (job.isSettled) return false;
     job.isSettled = true;
+    this.wasUsed = true;
     this.#bytes -= job.cost;
     if (job.settings.signal) this.#signals.delete(job.settings.signal, job);
     return true;

@@ -16,7 +16,6 @@ export class WorkerPool implements PoolPort {
   readonly #workers = new Map<string, RemoteWorker>();
   /** The members whose session this sender has ended. Their workers may not know that. */
   readonly #givenUp = new Set<string>();
-  #sessions = 0;
   /** The number of workers to ask for each waiting job. */
   #breadth = 1;
   #isWidening = false;
@@ -32,6 +31,15 @@ export class WorkerPool implements PoolPort {
 
   get size(): number {
     return this.#workers.size;
+  }
+
+  /** True when no poll is open, and no worker may return with attempts to abort. */
+  get isIdle(): boolean {
+    const { cluster } = this.#sender.channel;
+    return (
+      [...this.#workers.values()].every(({ isIdle }) => isIdle) &&
+      ![...this.#givenUp].some((name) => cluster.member(name))
+    );
   }
 
   onQueueEmpty(): void {
@@ -89,7 +97,7 @@ export class WorkerPool implements PoolPort {
   }
 
   #open(member: string, offer: string | undefined): void {
-    const worker = new RemoteWorker(this.#sender, this, member, offer, ++this.#sessions);
+    const worker = new RemoteWorker(this.#sender, this, member, offer, ++this.#sender.channel.serials.session);
     this.#workers.set(member, worker);
     // A first poll replaces the old session at the worker, which aborts its attempts and discards its results.
     if (this.#givenUp.delete(member)) worker.askForSlots();

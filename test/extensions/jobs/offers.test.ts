@@ -1,6 +1,8 @@
 // Workers are announced as offers, so finding them takes no request.
+import { EventEmitter, once } from 'node:events';
 import { expect, test, vi } from 'vitest';
 import { jobs } from '../../../src/extensions/jobs/index.ts';
+import { UNUSED_NAME_MS } from '../../../src/extensions/jobs/member-jobs.ts';
 import { LONG } from '../../helpers/long.ts';
 import { startWorld, upTo } from './world.ts';
 
@@ -49,6 +51,30 @@ test('the offers that an earlier process has left in the map are no workers', as
   expect(await outcomes([submit('s', 'second')], 16_000)).toMatchObject([{ code: 'ERR_NO_WORKER' }]);
   work('a');
   expect(await outcomes([submit('s', 'third')], 1000)).toEqual(['third']);
+});
+
+test('a sender releases the names that it no longer uses, and can use them again', LONG, async () => {
+  const { sim, runs, work, submit, outcomes } = startWorld(['s', 'a']);
+  const [s, a] = [sim.cluster('s'), sim.cluster('a')];
+  work('a');
+  await outcomes([submit('s', 'before')]);
+  jobs(a, 'long').work(() => new Promise(() => undefined));
+  void jobs(s, 'long').submit(1);
+  jobs(a, 'held').work(() => 'held');
+  const gate = new EventEmitter();
+  const stopHolding = s.interceptCalls((_, next) => once(gate, 'open').then(next));
+  const held = jobs(s, 'held').submit(1);
+  stopHolding();
+  for (const i of upTo(4)) {
+    await sim.runAsync(UNUSED_NAME_MS);
+    const worker = jobs(a, `order-${i}`).work(() => i);
+    await outcomes([jobs(s, `order-${i}`).submit(1)]);
+    await worker.close();
+  }
+  expect((await s.stats()).jobs.map(({ name }) => name)).toEqual(['long', 'held', 'order-2', 'order-3']);
+  gate.emit('open');
+  expect(await outcomes([held, submit('s', 'after')], 500)).toEqual(['held', 'after']);
+  expect(runs[1].id).not.toBe(runs[0].id);
 });
 
 test('names with line breaks and escapes stay apart, and are no services', async () => {
