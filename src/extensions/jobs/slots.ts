@@ -18,7 +18,7 @@ export class Slots {
   /** Who may still get a slot. */
   openTo: 'all' | 'own' | 'none' = 'all';
   /** The session with a solo offer, or the running solo job. */
-  solo: object | undefined;
+  #solo: object | undefined;
   #offered = 0;
   /** The latest solo job with its age, until it ends or reaches NEXT_SOLO_MS. */
   #latestSolo: { readonly job: object; ms: number } | undefined;
@@ -33,11 +33,15 @@ export class Slots {
     this.concurrency = concurrency;
   }
 
+  get needsTicks(): boolean {
+    return this.#latestSolo !== undefined;
+  }
+
   /** Takes a slot for a job. Returns false when the job cannot start. */
   take(session: Session, job: object, isSolo: boolean): boolean {
     if (!this.#hasRoom(session, isSolo)) return false;
     if (isSolo) {
-      this.solo = job;
+      this.#solo = job;
       this.#latestSolo = { job, ms: 0 };
       this.#askedMs = undefined;
     }
@@ -50,12 +54,12 @@ export class Slots {
   free(job: object): void {
     this.running--;
     if (this.#latestSolo?.job === job) this.#latestSolo = undefined;
-    if (this.solo === job) this.#endSolo();
+    if (this.#solo === job) this.#endSolo();
   }
 
   withdrawOffer(session: Session): void {
     this.#offered -= session.offer;
-    if (this.solo === session) this.solo = undefined;
+    if (this.#solo === session) this.#solo = undefined;
     session.offer = 0;
     session.isSolo = false;
   }
@@ -65,7 +69,7 @@ export class Slots {
     if (this.#latestSolo) this.#latestSolo.ms += TICK_MS;
     if (this.#latestSolo && this.#latestSolo.ms >= NEXT_SOLO_MS) this.#latestSolo = undefined;
     if (this.#askedMs !== undefined) this.#askedMs += TICK_MS;
-    if (this.solo && this.#offered === 0 && this.#quietMs >= SOLO_MS) this.#endSolo();
+    if (this.#solo && this.#offered === 0 && this.#quietMs >= SOLO_MS) this.#endSolo();
   }
 
   /** Offers the free slots, and moves each session that gets one to the end of `sessions`. */
@@ -79,7 +83,7 @@ export class Slots {
       if (session.solo === SOLO.no || session.awayMs !== undefined || !this.#isOpenTo(session)) continue;
       if (session.isPolling && this.#hasRoom(session, true)) {
         this.#offer(sessions, session);
-        this.solo = session;
+        this.#solo = session;
         session.isSolo = true;
       }
       this.#askedMs = askedMs;
@@ -109,7 +113,7 @@ export class Slots {
   }
 
   #endSolo(): void {
-    this.solo = undefined;
+    this.#solo = undefined;
     this.#isOrdinaryTurn = true;
   }
 
@@ -118,7 +122,7 @@ export class Slots {
   }
 
   #hasRoom(session: Session, isSolo: boolean): boolean {
-    if (this.running + this.#offered >= this.concurrency || this.solo || !this.#isOpenTo(session)) return false;
+    if (this.running + this.#offered >= this.concurrency || this.#solo || !this.#isOpenTo(session)) return false;
     return !isSolo || (this.#offered === 0 && !this.#latestSolo && (this.running === 0 || this.#quietMs >= SOLO_MS));
   }
 }

@@ -16,6 +16,9 @@ export const BATCH_BYTES = JOB_BYTES_MAX + ENTRY_BYTES;
 /** The most slots that one poll asks for or is offered, and the most jobs that it aborts. */
 export const BATCH_MAX = 1024;
 
+/** For how long a sender and a worker remember each other after one has fallen silent, ms. */
+export const AWAY_MS = 3_600_000;
+
 /** What a report says about a job: its result, the handler's error, a result that cannot be sent, or its progress. */
 export const NEWS = { returned: 0, threw: 1, unsendable: 2, progress: 3 } as const;
 export type News = (typeof NEWS)[keyof typeof NEWS];

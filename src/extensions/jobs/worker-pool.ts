@@ -2,7 +2,7 @@ import { batched } from './batched.ts';
 import { Greeter } from './greeter.ts';
 import type { Job } from './job-queue.ts';
 import { type Loss, type PoolPort, RemoteWorker, type SenderPort } from './remote-worker.ts';
-import { type LateReport, SOLO } from './wire.ts';
+import { AWAY_MS, type LateReport, SOLO } from './wire.ts';
 
 /** While a job waits, one more worker is asked for a slot in each such time, in doubling steps, ms. */
 const WIDEN_MS = 2;
@@ -14,8 +14,8 @@ export class WorkerPool implements PoolPort {
   readonly #seek: Greeter;
   /** By member. The one that was asked longest ago comes first. */
   readonly #workers = new Map<string, RemoteWorker>();
-  /** The members whose session this sender has ended. Their workers may not know that. */
-  readonly #givenUp = new Set<string>();
+  /** The members whose session this sender has ended, and when. Their workers may not know that. */
+  readonly #givenUp = new Map<string, number>();
   /** The number of workers to ask for each waiting job. */
   #breadth = 1;
   #isWidening = false;
@@ -35,11 +35,9 @@ export class WorkerPool implements PoolPort {
 
   /** True when no poll is open, and no worker may return with attempts to abort. */
   get isIdle(): boolean {
-    const { cluster } = this.#sender.channel;
-    return (
-      [...this.#workers.values()].every(({ isIdle }) => isIdle) &&
-      ![...this.#givenUp].some((name) => cluster.member(name))
-    );
+    const nowMs = this.#sender.channel.timers.clock.now();
+    const mayReturn = [...this.#givenUp.values()].some((lostMs) => nowMs - lostMs <= AWAY_MS);
+    return !mayReturn && [...this.#workers.values()].every(({ isIdle }) => isIdle);
   }
 
   onQueueEmpty(): void {
@@ -73,10 +71,12 @@ export class WorkerPool implements PoolPort {
   }
 
   onLost({ member, offer }: RemoteWorker, loss: Loss): void {
-    const { cluster, directory, name } = this.#sender.channel;
+    const { cluster, directory, name, timers } = this.#sender.channel;
     this.#workers.delete(member);
-    for (const other of this.#givenUp) if (!cluster.member(other)) this.#givenUp.delete(other);
-    if (loss !== 'absent') this.#givenUp.add(member);
+    const nowMs = timers.clock.now();
+    for (const [other, lostMs] of this.#givenUp)
+      if (nowMs - lostMs > AWAY_MS && !cluster.member(other)) this.#givenUp.delete(other);
+    if (loss !== 'absent') this.#givenUp.set(member, nowMs);
     else if (offer !== undefined) directory.forget(name, member, offer);
     this.onJoin(member);
     const next = this.#workers.get(member);

@@ -7,14 +7,12 @@ import { Session } from './session.ts';
 import { Slots } from './slots.ts';
 import { TICK_MS } from './timers.ts';
 import type { JobHandler } from './types.ts';
-import { bootOf, encodeNews, GONE, type JobEntry, LATER, NEWS, type Nudge, type Poll, SOLO } from './wire.ts';
+import { AWAY_MS, bootOf, encodeNews, GONE, type JobEntry, LATER, NEWS, type Nudge, type Poll, SOLO } from './wire.ts';
 
 /** Slots stay reserved for this many ticks, so that a blocked sender cannot keep them from the others. */
 const OFFER_TICKS = 2;
 /** close() waits this many ticks for a living sender that does not fetch its results. */
 const FETCH_TICKS = 120;
-/** A sender that has only fallen silent may return for its results for at least this long, ms. */
-const AWAY_MS = 3_600_000;
 
 const ignore = (): void => undefined;
 
@@ -187,7 +185,7 @@ export class Worker {
 
   #report(): void {
     this.slots.deal(this.#sessions);
-    let needsTicks = this.slots.solo !== undefined;
+    let needsTicks = this.slots.needsTicks;
     let isAwaitingSenders = false;
     for (const session of this.#sessions.values()) {
       session.reportIfDue();

@@ -1,9 +1,12 @@
 // When an attempt is aborted, when it counts, and when it runs alone.
+import { once } from 'node:events';
 import { expect, test, vi } from 'vitest';
 import { jobs } from '../../../src/extensions/jobs/index.ts';
 import { JobQueue } from '../../../src/extensions/jobs/job-queue.ts';
+import { UNUSED_NAME_MS } from '../../../src/extensions/jobs/member-jobs.ts';
 import { UNCOUNTED_ATTEMPTS } from '../../../src/extensions/jobs/sender.ts';
 import { NEXT_SOLO_MS, SOLO_MS } from '../../../src/extensions/jobs/slots.ts';
+import { AWAY_MS } from '../../../src/extensions/jobs/wire.ts';
 import { LONG } from '../../helpers/long.ts';
 import { startWorld, upTo } from './world.ts';
 
@@ -305,6 +308,56 @@ test('the jobs of two lost workers return to the queue in linear time', () => {
   for (const half of [0, 1]) queue.merge(upTo(2000).map((i) => jobOf(2 * i + half)));
   expect(reads).toBeLessThan(10 * 4000);
   expect(queue.take(4000, 0).map(({ serial }) => serial)).toEqual(upTo(4000));
+});
+
+// Guarantee job-7
+test('a sender keeps an unused name for an hour, to abort the attempt of a worker that returns', LONG, async () => {
+  const { sim, queue, work, submit, outcomes } = startWorld(['s', 'a', 'b']);
+  const s = sim.cluster('s');
+  const useNewNames = async (count: number) => {
+    for (const _ of upTo(count)) {
+      await sim.runAsync(UNUSED_NAME_MS);
+      await jobs(s, `name-${sim.nowMs}`)
+        .work(() => 1)
+        .close();
+    }
+  };
+  const signals = [];
+  queue('a').work((_, { signal }) => signals.push(signal) && once(signal, 'abort'));
+  const call = submit('s', 'job');
+  await sim.untilAsync(() => signals.length === 1, 1000);
+  const other = work('b');
+  sim.pause('a', 4 * UNUSED_NAME_MS + 10_000);
+  await outcomes([call]);
+  await useNewNames(4);
+  await sim.untilAsync(() => signals[0].aborted, 60_000);
+  // This member restarts without a worker, so the sender never opens another session with it.
+  await other.close();
+  void submit('s', 'lost').catch(() => undefined);
+  await sim.untilAsync(() => signals.length === 2, 1000);
+  sim.crash('a', { closeSockets: true });
+  sim.restart('a');
+  await useNewNames(AWAY_MS / UNUSED_NAME_MS + 2);
+  expect((await s.stats()).jobs).toBeUndefined();
+});
+
+// Guarantee job-10
+test('a last attempt ages also while no other one waits', LONG, async () => {
+  const { sim, runs, work, submit, outcomes, untilRuns } = startWorld(['s', 'a', 'b', 'c']);
+  work('a');
+  void submit('s', 'long', 10 * NEXT_SOLO_MS, { attempts: 2 });
+  await untilRuns(1);
+  work('b', 2);
+  sim.crash('a', { closeSockets: true });
+  await sim.runAsync(NEXT_SOLO_MS + 5000);
+  const filler = submit('s', 'filler', 2000);
+  await untilRuns(3);
+  work('c');
+  const short = submit('s', 'short', 3000, { attempts: 2 });
+  await untilRuns(4);
+  sim.crash('c', { closeSockets: true });
+  expect(await outcomes([filler, short], 2 * SOLO_MS)).toEqual(['filler', 'short']);
+  expect(runs.at(-1)).toMatchObject({ key: 'short', worker: 'b', attempt: 2 });
 });
 
 test('a closed worker leaves nothing of its name, here or at other members', async () => {
