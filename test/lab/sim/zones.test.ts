@@ -128,6 +128,19 @@ test.each([0, 1, 2])(
   },
 );
 
+test.each([0, 1, 2])('an update crosses at once although all relays but %i leave the other zone', (staying) => {
+  const { sim } = zonedCluster({ sizes: [6, 6], lineMs: LINE_MS });
+  sim.run(5000);
+  for (const relay of [0, 1, 2].filter((n) => n !== staying)) {
+    sim.act(`paris-${relay}`, (engine, nowMs) => engine.leave(nowMs));
+    sim.run(1);
+    sim.crash(`paris-${relay}`);
+  }
+  sim.act('rome-5', (engine, nowMs) => engine.setStalled(nowMs, true));
+  const others = sim.up.filter(({ name }) => zoneOfName(name) === 'paris');
+  expect(sim.until(() => others.every(({ engine }) => engine.member('rome-5').stalled), 15_000)).toBeLessThan(300);
+});
+
 test.each([1, 5])('a relay in a zone of %i gives up its role while it is stalled, and then resumes it', (size) => {
   const { sim, lines } = zonedCluster({ sizes: [3, size], lineMs: LINE_MS, tuning: { pushPullIntervalMs: 0 } });
   const steadyBytes = () => {

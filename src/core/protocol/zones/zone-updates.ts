@@ -54,12 +54,13 @@ export class ZoneUpdates {
    */
   pass(slot: number, bytes: Uint8Array, start: number, end: number): void {
     const { members, timers } = this.#context;
+    const isDeath = bytes[start] === MESSAGE.dead;
+    if (isDeath) this.#redirectIfReceiver(timers.nowMs, slot);
     // Do not forward a suspicion, which matters only in the suspect's own zone. Do not forward an update about a member
     // of another zone either, because that zone's own relays do so.
     if (bytes[start] === MESSAGE.suspect || !this.#zones.has(slot)) return;
     const ours = this.#zones.relays(this.#zones.own);
     const rank = ours.indexOf(members.selfSlot);
-    const isDeath = bytes[start] === MESSAGE.dead;
     if (rank < 0 || !this.#mayPass(timers.nowMs, isDeath ? this.#dead : this.#alive)) return;
     if (isDeath) this.#repeatIfRelay(timers.nowMs, slot);
     const first = members.ringPosition(slot);
@@ -69,10 +70,26 @@ export class ZoneUpdates {
         batchOf(this.#waiting, theirs[(first + copy) % theirs.length] as number).add(bytes, start, end);
       }
     }
-    if (this.#waiting.size > 0 && !this.#isPaused) {
-      this.#isPaused = true;
-      timers.schedule(timers.nowMs, TIMER.zoneUpdates, 0);
+    this.#sendSoon(timers.nowMs);
+  }
+
+  #sendSoon(nowMs: number): void {
+    if (this.#waiting.size === 0 || this.#isPaused) return;
+    this.#isPaused = true;
+    this.#context.timers.schedule(nowMs, TIMER.zoneUpdates, 0);
+  }
+
+  /** A receiver that is gone may not have spread our last updates, so another relay of its zone gets them. */
+  #redirectIfReceiver(nowMs: number, goneSlot: number): void {
+    const last = this.#last && nowMs - this.#last.atMs <= DETECTION_MS ? this.#last.batches : undefined;
+    for (const batches of [this.#waiting, last]) {
+      const batch = batches?.get(goneSlot);
+      if (batch === undefined) continue;
+      batches?.delete(goneSlot);
+      const other = this.#zones.relays(this.#zones.zoneAt(goneSlot)).find((relay) => relay !== goneSlot);
+      if (other !== undefined) batchOf(this.#waiting, other).prepend(batch);
     }
+    this.#sendSoon(nowMs);
   }
 
   /** A relay that had already failed did not send its copy of our last updates, so we send a second one. */
