@@ -1,14 +1,15 @@
 // `make bench NAME=jobs`: hearsay/jobs beside requests to a queue group of NATS, over loopback. Linux only; it starts
-// `nats-server`. This process is the sender. --write puts the table into docs/performance.md.
+// `nats-server`. This process is the sender. --write puts the table into the docs.
 import assert from 'node:assert/strict';
 import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';
-import { methodLine, writeBetween } from '../../scripts/docs/markers.mjs';
+import { methodLine } from '../../scripts/docs/markers.mjs';
 import { freePort } from '../../scripts/helpers/programs.mjs';
 import { Prng } from '../../src/core/util/prng.ts';
 import { cpuUsOf } from '../cpu-time.ts';
 import { children, startServer } from '../servers.ts';
 import { sized } from '../size.ts';
+import { writeByRows } from '../split-table.ts';
 import { median } from '../statistics.ts';
 import { crowdRows } from './crowds.ts';
 import { openQueues, type Queue } from './queues.ts';
@@ -149,8 +150,9 @@ const lines = [
   '|---|--:|--:|--:|',
   ...rows,
   '',
-  `Empty jobs show their rate, and their CPU time in all processes. Medians of ${ROUNDS} rounds, and of ${SLOW_ROUNDS} for the backlog; the slowest of ${SLOW_ROUNDS} kills. Only hearsay encrypts. The last four rows run in one process, and a busy worker's job takes about 1 s. ${methodLine('make bench NAME=jobs')}`,
+  `Empty jobs show their rate, and their CPU time in all processes. Medians of ${ROUNDS} rounds, and of ${SLOW_ROUNDS} for the backlog; the slowest of ${SLOW_ROUNDS} kills. Only hearsay encrypts. ${methodLine('make bench NAME=jobs')}`,
 ];
 console.log(lines.join('\n'));
-if (process.argv.includes('--write')) writeBetween('docs/performance.md', 'jobs', lines);
+if (process.argv.includes('--write'))
+  writeByRows('jobs', lines, (title) => /^(time and heap|requests|CPU to start)|new processes/.test(title));
 process.exit();
