@@ -1,5 +1,5 @@
 import type { ClusterMap } from '../../../src/cluster/api/maps/map.ts';
-import { HearsayError } from '../../../src/core/util/errors.ts';
+import type { HearsayError } from '../../../src/core/util/errors.ts';
 import type { Prng } from '../../../src/core/util/prng.ts';
 import { Model } from './model.ts';
 import { LIMITS, type SoakPlan } from './plan.ts';
@@ -134,8 +134,8 @@ export class SoakWorkload {
     try {
       write();
     } catch (error) {
-      if (error instanceof HearsayError && error.code === 'ERR_MAP_LIMIT' && this.#mayBeRefused(writer, id, value))
-        return;
+      // In a mixed trial, the error's class may be that of another release.
+      if ((error as Partial<HearsayError>).code === 'ERR_MAP_LIMIT' && this.#mayBeRefused(writer, id, value)) return;
       throw new Error(`refused: ${id} at ${writer.name}: ${error}`);
     }
     const expiry = ttlMs !== undefined && { expiresMs: writer.wallMs() + ttlMs };
