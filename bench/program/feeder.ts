@@ -6,7 +6,7 @@ import { bytesOf, concatBytes } from '../../src/core/util/bytes.ts';
 import { MESSAGE, STATUS } from '../../src/core/wire/constants.ts';
 import { encodeAlive, encodeNodeState, encodePushPullHeader, type NodeState } from '../../src/core/wire/messages.ts';
 import { pack } from '../../src/core/wire/stream-job.ts';
-import { compound } from '../../src/lab/bench/cases/messages.ts';
+import { compound } from '../../src/lab/bench/cases/packet-codec.ts';
 
 const VSN = Uint8Array.of(1, 5, 2, 0, 0, 0);
 /** The pace of both contenders' input, which neither drops: this many packets, then a pause in ms. */

@@ -12,7 +12,7 @@ import { CODEC, PACKET, QUEUE_ITEM, QUEUE_PACKET, QUEUE_REQUEST } from '../../sr
 import { bytesOf } from '../../src/core/util/bytes.ts';
 import { STATUS } from '../../src/core/wire/constants.ts';
 import { encodeNodeState } from '../../src/core/wire/messages.ts';
-import { memberName } from '../../src/lab/bench/cases/messages.ts';
+import { memberName } from '../../src/lab/bench/cases/packet-codec.ts';
 import { type PlainMember, PlainMembership, PlainQueue } from '../drivers/plain-js.ts';
 import { MEMBERS, PACKET_BYTES, stamp, type VersusInputs } from './inputs.ts';
 

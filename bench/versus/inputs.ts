@@ -13,7 +13,7 @@ import {
   encodeSuspect,
   type NodeState,
 } from '../../src/core/wire/messages.ts';
-import { compound, memberName } from '../../src/lab/bench/cases/messages.ts';
+import { compound, memberName } from '../../src/lab/bench/cases/packet-codec.ts';
 
 export const MEMBERS = 10_000;
 export const RECORDS_PER_PACKET = 10;

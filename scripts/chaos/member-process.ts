@@ -1,8 +1,7 @@
 import type { ChildProcessWithoutNullStreams } from 'node:child_process';
 import { readdirSync, readFileSync } from 'node:fs';
 import { createInterface } from 'node:readline';
-import type { Report } from '../../src/lab/sim/chaos/history.ts';
-import type { Operation } from '../../src/lab/sim/chaos/program.ts';
+import type { Operation, Report } from '../../src/lab/sim/chaos/program.ts';
 import type { Reply, Request, Scope } from './member.ts';
 
 /** The conductor's end of a process that runs member.ts. */

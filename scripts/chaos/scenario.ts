@@ -1,4 +1,4 @@
-import { type Entry, nameOf } from '../../src/lab/sim/chaos/history.ts';
+import { type Entry, nameOf } from '../../src/lab/sim/chaos/program.ts';
 import type { ChaosRun } from '../../src/lab/sim/chaos/run.ts';
 import { describeSchedule, drawSchedule, playSchedule, type Scale } from '../../src/lab/sim/chaos/schedule.ts';
 import type { LanOptions } from './lan.ts';

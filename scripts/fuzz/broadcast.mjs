@@ -2,11 +2,9 @@
 // and answer them.
 
 import { bytesOf } from '../../src/core/util/bytes.ts';
-import { COMBINE, combinedOf } from '../../src/features/layers/broadcast/combine.ts';
-import { idOf } from '../../src/features/layers/broadcast/id.ts';
-import { encodeMessage, encodeReport, encodeShort, KIND } from '../../src/features/layers/broadcast/message.ts';
+import { ASKED, COMBINE, combinedOf, encodeRequest } from '../../src/features/layers/broadcast/combine.ts';
+import { encodeMessage, encodeReport, encodeShort, idOf, KIND } from '../../src/features/layers/broadcast/message.ts';
 import { encodePart } from '../../src/features/layers/broadcast/part.ts';
-import { ASKED, encodeRequest } from '../../src/features/layers/broadcast/request.ts';
 import { LightCluster } from '../overlay/light.mjs';
 import { Counts, REASONS } from './targets.mjs';
 

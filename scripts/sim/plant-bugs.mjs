@@ -286,7 +286,7 @@ export const BUGS = [
   {
     name: 'expired-probe',
     what: 'a host answers a ping without waiting for the probe of its store, which expires before the next ping',
-    file: 'src/extensions/actors/store-health.ts',
+    file: 'src/extensions/actors/store-client.ts',
     from: '< VERIFIED_MS || this.probe()',
     to: '< VERIFIED_MS / 2 || (this.probe(), false)',
     trial: 'actors',

@@ -1,4 +1,4 @@
-import type { Metric } from '../extensions/metrics/text.ts';
+import type { Metric } from '../extensions/metrics/metric.ts';
 import type { Cluster, Delivery } from '../index.ts';
 import type { HttpServer } from './http/port.ts';
 import type { AgentLog } from './log.ts';

@@ -1,7 +1,6 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
-import { text } from './http/answers.ts';
-import type { HttpRequest, HttpResponse, Route } from './http/port.ts';
+import { type HttpRequest, type HttpResponse, type Route, text } from './http/port.ts';
 
 const TYPES: Readonly<Record<string, string>> = {
   html: 'text/html; charset=utf-8',

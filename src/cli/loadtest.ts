@@ -1,8 +1,8 @@
 import { availableParallelism } from 'node:os';
-import { Command, Option } from 'commander';
+import { Command, InvalidArgumentError, Option } from 'commander';
 import { type Backend, chooseBackend } from '../core/kernels/backend.ts';
-import type { ProfileName } from '../core/protocol/base/config.ts';
-import { profileFor, type TuningValues } from '../core/protocol/base/tuning.ts';
+import { PROFILES, type ProfileName, validateConfig } from '../core/protocol/base/config.ts';
+import { profileFor, TUNING, type TuningName, type TuningValues, tuningProblem } from '../core/protocol/base/tuning.ts';
 import { ZONES_MAX } from '../core/protocol/table/scope.ts';
 import { invalidArgument } from '../core/util/error-helpers.ts';
 import { errorMessage } from '../core/util/error-message.ts';
@@ -14,13 +14,11 @@ import { checkMemory, estimateBytes, runLoadTest, scenarioOf } from '../lab/load
 import { DECLARATIONS_MS, killing, SCENARIOS, type Scenario, withLoss } from '../lab/loadtest/scenarios.ts';
 import { simulateLoadTest } from '../lab/loadtest/simulated.ts';
 import { demoteBackgroundThreads } from './background-threads.ts';
-import { containerLimits } from './container.ts';
 import { LoadTestProgress } from './loadtest-progress.ts';
-import { checkTuning, tuningPairs } from './loadtest-tuning.ts';
 import { EXIT_FAILED, EXIT_INTERRUPTED, EXIT_USAGE, integer, interruptSignal, outputFile, ratio } from './options.ts';
 import { writeReport } from './output/delivery.ts';
 import { many, pad, padLeft, seconds, Terminal } from './output/terminal.ts';
-import { provenanceOf } from './provenance.ts';
+import { containerLimits, provenanceOf } from './provenance.ts';
 
 /** Reads `25` as seconds, and also `25s` or `2m`. */
 function wholeSeconds(max: number): (text: string) => number {
@@ -299,4 +297,28 @@ function print(terminal: Terminal, report: LoadTestReport): void {
   terminal.line(
     `  machine                    ${(100 * report.cpu).toFixed(0)} % of a core, ${(report.rssBytes / 2 ** 30).toFixed(2)} GiB; loops p99 ${report.loopDelay.p99.toFixed(0)} ms, timers ${report.lateness.mean.toFixed(1)} ms late, ${report.kernelDrops} packets dropped`,
   );
+}
+
+/** A parser for commander: `name=value`, separated by commas or given in several flags. */
+function tuningPairs(text: string, earlier: Partial<TuningValues> = {}): Partial<TuningValues> {
+  const entries = text.split(',').map((pair) => {
+    const [, name = '', given = ''] = /^\s*(\w+)=(\S+)\s*$/.exec(pair) ?? [];
+    if (name === '') throw new InvalidArgumentError('Expected name=value, as in "ringIntervalMs=500".');
+    if (!Object.hasOwn(TUNING, name))
+      throw new InvalidArgumentError(`Expected one of the names ${Object.keys(TUNING).join(', ')}.`);
+    const value = given === 'true' || given === 'false' ? given === 'true' : Number(given);
+    const expected = tuningProblem(name as TuningName, value);
+    if (expected !== undefined) throw new InvalidArgumentError(`Expected ${expected} for ${name}.`);
+    return [name, value];
+  });
+  return { ...earlier, ...Object.fromEntries(entries) };
+}
+
+/** Throws ERR_ARGUMENT_INVALID when the values contradict each other or the profile. */
+function checkTuning(profile: ProfileName, tuning: Partial<TuningValues>): void {
+  try {
+    validateConfig(PROFILES[profile]({ ...tuning, name: 'n', address: { ip: Uint8Array.of(127, 0, 0, 1), port: 1 } }));
+  } catch (error) {
+    throw new HearsayError('ERR_ARGUMENT_INVALID', `--tuning with the profile ${profile}: ${errorMessage(error)}`);
+  }
 }

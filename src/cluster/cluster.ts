@@ -53,8 +53,7 @@ import {
 import { aborted, type LeaveOptions, stopped } from './bridge/abort.ts';
 import { ATTACH, type Attachment, CRASH, MEET } from './bridge/attachment.ts';
 import type { RuntimeHello } from './bridge/bridge.ts';
-import type { BroadcastOptions, Delivery } from './bridge/delivery.ts';
-import { broadcastOptions } from './bridge/delivery.ts';
+import { type BroadcastOptions, broadcastOptions, type Delivery } from './bridge/delivery.ts';
 import type { ClusterStats } from './bridge/stats.ts';
 import { systemClock } from './bridge/system-clock.ts';
 import type { ClusterEvent, ClusterEventMap } from './events/events.ts';
@@ -64,6 +63,7 @@ import {
   booleanArgument,
   dataArgument,
   framedArgument,
+  nameArgument,
   optionsArgument,
   seedsArgument,
   tagsArgument,
@@ -71,13 +71,11 @@ import {
   topicHeadArgument,
 } from './input/arguments.ts';
 import { assertStarted } from './input/mistakes.ts';
-import { nameArgument } from './input/name-argument.ts';
 import { type ResolvedOptions, resolveOptions } from './input/resolve-options.ts';
 import { Leaf } from './leaf/leaf.ts';
 import { isLeaf, type LeafOptions } from './leaf/options.ts';
-import { type Member, toMember } from './members/member.ts';
+import { type Member, MemberSnapshot, toMember } from './members/member.ts';
 import { handleOf, type MemberHandle } from './members/member-reader.ts';
-import { MemberSnapshot } from './members/member-snapshot.ts';
 import { OwnMeta } from './members/own-meta.ts';
 import type { ClusterOptions, ClusterSettings } from './options.ts';
 import { ClusterParts } from './parts.ts';

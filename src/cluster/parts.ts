@@ -33,11 +33,10 @@ import {
 } from './bridge/bridge.ts';
 import { LANE, laneOf, senderOf } from './bridge/event-rules.ts';
 import { type ClusterStats, withOwnStats } from './bridge/stats.ts';
-import { Dispatch, type Emitter } from './events/dispatch.ts';
+import { Dispatch, type Emitter, perMessage, type TopicBatch } from './events/dispatch.ts';
 import { EventBatcher } from './events/event-batcher.ts';
 import { LinkLane } from './events/link-lane.ts';
 import { type Logger, type Warn, warn } from './events/logger.ts';
-import { perMessage, type TopicBatch } from './events/topic-batch.ts';
 import type { ClusterSettings } from './options.ts';
 import { sendAtExit } from './start/last-writes.ts';
 

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { metricsToJson } from '../../src/agent/metrics/json.ts';
+import { metricsToJson } from '../../src/agent/metrics/routes.ts';
 import { beginningOf } from '../../src/agent/view/text.ts';
 
 it("Consul's form of a histogram has one entry for each set of labels", () => {

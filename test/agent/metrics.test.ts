@@ -1,12 +1,10 @@
 import { expect, test } from 'vitest';
 import { statsOf } from '../../src/agent/api/stats.ts';
 import type { MetricSource } from '../../src/agent/context.ts';
-import { HttpError } from '../../src/agent/http/answers.ts';
 import { HttpCaller } from '../../src/agent/http/caller.ts';
-import type { HttpRequest, Route } from '../../src/agent/http/port.ts';
+import { HttpError, type HttpRequest, type Route } from '../../src/agent/http/port.ts';
 import { COMPAT_NAMES, type CompatName } from '../../src/agent/metrics/compat.ts';
-import { countRequests } from '../../src/agent/metrics/requests.ts';
-import { metricsRoutes } from '../../src/agent/metrics/routes.ts';
+import { countRequests, metricsRoutes } from '../../src/agent/metrics/routes.ts';
 import { counter } from '../../src/extensions/metrics/metric.ts';
 import { joined } from '../helpers/simulations.ts';
 import { fakeContext } from './fake-context.ts';

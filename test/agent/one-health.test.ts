@@ -1,6 +1,6 @@
 // DNS, the Consul API, the CLI's and dashboard's routes, the metrics and pick() agree on which instances are offered.
 import { expect, test } from 'vitest';
-import { serviceMetrics } from '../../src/agent/metrics/services.ts';
+import { serviceMetrics } from '../../src/agent/metrics/routes.ts';
 import { Prng } from '../../src/core/util/prng.ts';
 import { LONG, LONG_SWEEP } from '../helpers/long.ts';
 import { joined } from '../helpers/simulations.ts';

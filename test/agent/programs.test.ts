@@ -1,10 +1,8 @@
 // @module-tag long
 
 import { expect, test, vi } from 'vitest';
-import { programRoutes } from '../../src/agent/api/programs.ts';
-import { shardsRoute } from '../../src/agent/api/shards.ts';
-import { metricsRoutes } from '../../src/agent/metrics/routes.ts';
-import { shardHealthMetrics } from '../../src/agent/metrics/shards.ts';
+import { programRoutes, shardsRoute } from '../../src/agent/api/programs.ts';
+import { metricsRoutes, shardHealthMetrics } from '../../src/agent/metrics/routes.ts';
 import { Programs } from '../../src/agent/programs.ts';
 import { ShardHealth } from '../../src/agent/shard-health.ts';
 import { problemsOf } from '../../src/agent/view/shard-words.ts';
@@ -13,7 +11,7 @@ import { isProgramReport, programReportOf } from '../../src/cluster/api/operatio
 import { TopicCounters } from '../../src/cluster/api/topics/topic-counters.ts';
 import { actors, CallRefused } from '../../src/extensions/actors/index.ts';
 import { metricsText } from '../../src/extensions/metrics/index.ts';
-import { metricsToText } from '../../src/extensions/metrics/text.ts';
+import { metricsToText } from '../../src/extensions/metrics/metric.ts';
 import { TopicIndex } from '../../src/features/topics/topic-index.ts';
 import { Simulation } from '../../src/lab/sim/index.ts';
 import { collectWarnings } from '../features/shards/warnings.ts';

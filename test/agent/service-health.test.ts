@@ -1,10 +1,10 @@
 // What an operator sees of services, in a simulated cluster.
 import { expect, test } from 'vitest';
-import { serviceMetrics } from '../../src/agent/metrics/services.ts';
+import { serviceMetrics } from '../../src/agent/metrics/routes.ts';
 import { EarlierFailures } from '../../src/agent/services/earlier-failures.ts';
 import { ServiceHealth } from '../../src/agent/services/service-health.ts';
 import { checkEventKind, latestEvents } from '../../src/agent/view/events.ts';
-import { metricsToText } from '../../src/extensions/metrics/text.ts';
+import { metricsToText } from '../../src/extensions/metrics/metric.ts';
 import { LONG } from '../helpers/long.ts';
 import { joined } from '../helpers/simulations.ts';
 

@@ -4,7 +4,7 @@ import { consulRoutes } from '../../src/agent/consul/routes.ts';
 import { Names } from '../../src/agent/dns/names.ts';
 import { DnsResponder } from '../../src/agent/dns/responder.ts';
 import { HttpCaller } from '../../src/agent/http/caller.ts';
-import { Router } from '../../src/agent/http/router.ts';
+import { Router } from '../../src/agent/http/dispatcher.ts';
 import type { Simulation } from '../../src/lab/sim/index.ts';
 import { ask } from './dns/ask.ts';
 import { fakeContext } from './fake-context.ts';

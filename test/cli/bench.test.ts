@@ -1,8 +1,7 @@
 // @module-tag long
 import { readFileSync } from 'node:fs';
 import { afterAll, expect, test } from 'vitest';
-import { benchPage } from '../../src/cli/bench-page.ts';
-import { summarize } from '../../src/cli/bench-summary.ts';
+import { benchPage, summarize } from '../../src/cli/bench-summary.ts';
 import { benchBackends } from '../../src/lab/bench/harness.ts';
 import { busyWarning } from '../../src/lab/bench/other-load.ts';
 import { Machine } from './machine.ts';

@@ -1,6 +1,6 @@
 import { stripVTControlCharacters } from 'node:util';
 import { expect, test } from 'vitest';
-import { drawTop, type TopMember } from '../../src/cli/operator/top-picture.ts';
+import { drawTop, type TopMember } from '../../src/cli/operator/top.ts';
 import { screenSize } from '../../src/cli/output/terminal.ts';
 
 const draw = (count: number, columns: number, rows: number): string[] => {

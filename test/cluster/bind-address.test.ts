@@ -4,7 +4,7 @@ import { describe, expect, it, vi } from 'vitest';
 import { bindCandidates, hasLocalSeeds, isSelf } from '../../src/cluster/input/advertise.ts';
 import { findSeeds } from '../../src/cluster/input/find-seeds.ts';
 import { resolveOptions } from '../../src/cluster/input/resolve-options.ts';
-import { knowsOtherMachines } from '../../src/cluster/runtime/local-seeds.ts';
+import { knowsOtherMachines } from '../../src/cluster/runtime/open-transport.ts';
 import { formatAddress, isLoopback } from '../../src/core/util/address.ts';
 import { parseAddress } from '../../src/core/util/parse-address.ts';
 import { Cluster, FaultyNetwork, FaultyTransport, NetTransport, partition } from '../../src/index.ts';

@@ -1,6 +1,6 @@
 import { expect, it, vi } from 'vitest';
 import { Cluster } from '../../src/cluster/cluster.ts';
-import { ThreadHeartbeats } from '../../src/core/transport/thread-heartbeats.ts';
+import { ThreadHeartbeats } from '../../src/core/transport/net-transport.ts';
 import { startNode } from '../helpers/clusters.ts';
 
 it('each of many registrations in one turn lets the inline members send their heartbeats', async () => {

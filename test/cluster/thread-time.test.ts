@@ -2,7 +2,7 @@
 import { once } from 'node:events';
 import { Worker } from 'node:worker_threads';
 import { expect, test } from 'vitest';
-import { threadCpuUs } from '../../src/cluster/runtime/thread-time.ts';
+import { threadCpuUs } from '../../src/cluster/runtime/engine-config.ts';
 
 // A layer is stopped by this clock, so the work of other threads must not count against it.
 test.runIf(process.platform === 'linux')('the CPU time of a thread leaves out that of the others', async () => {

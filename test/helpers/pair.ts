@@ -1,6 +1,5 @@
-import { localJobs } from '../../src/core/driver/local-jobs.ts';
 import { NodeDriver } from '../../src/core/driver/node-driver.ts';
-import type { NodeWorld } from '../../src/core/driver/world.ts';
+import { localJobs, type NodeWorld } from '../../src/core/driver/world.ts';
 import { type Backend, chooseBackend } from '../../src/core/kernels/backend.ts';
 import type { BackendName, EngineKernels } from '../../src/core/kernels/contract.ts';
 import { TABLE } from '../../src/core/kernels/layout.ts';

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { Prng } from '../../../src/core/util/prng.ts';
-import { DELETED } from '../../../src/lab/sim/chaos/history.ts';
+import { DELETED } from '../../../src/lab/sim/chaos/program.ts';
 import { MERGE_MS } from '../../../src/lab/sim/chaos/run.ts';
 import { splitOff } from '../../../src/lab/sim/chaos/testbed.ts';
 import type { AgentProcess } from '../agent-process.ts';

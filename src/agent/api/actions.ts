@@ -1,7 +1,6 @@
 import type { HearsayError } from '../../index.ts';
 import type { AgentContext } from '../context.ts';
-import { HttpError, json, text } from '../http/answers.ts';
-import type { HttpResponse, Route } from '../http/port.ts';
+import { HttpError, type HttpResponse, json, type Route, text } from '../http/port.ts';
 
 /** Routes that change the agent or the cluster. They use Consul's paths where Consul has them. */
 export function actionRoutes(agent: AgentContext): readonly Route[] {

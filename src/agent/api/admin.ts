@@ -2,9 +2,7 @@ import { EventBuffer } from '../../core/util/event-buffer.ts';
 import { parseInteger } from '../../core/util/parse.ts';
 import { printable } from '../../core/util/printable.ts';
 import type { AgentContext } from '../context.ts';
-import { HttpError, json, jsonLines } from '../http/answers.ts';
-import type { Route } from '../http/port.ts';
-import { parameter } from '../http/query.ts';
+import { HttpError, json, jsonLines, parameter, type Route } from '../http/port.ts';
 import { refusing } from './actions.ts';
 
 /** One progress line in the streamed answer to `POST /v1/hearsay/prune`. Only the last line has the field `pruned`. */

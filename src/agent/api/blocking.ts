@@ -1,8 +1,7 @@
 import type { Clock } from '../../core/util/clock.ts';
 import { PrefixIndex } from '../../core/util/prefix-index.ts';
 import type { HttpCaller } from '../http/caller.ts';
-import type { HttpRequest, HttpResponse } from '../http/port.ts';
-import { durationOf } from '../http/query.ts';
+import { durationOf, type HttpRequest, type HttpResponse } from '../http/port.ts';
 import { withOneTimer } from '../one-timer.ts';
 
 const WAIT_DEFAULT_MS = 300_000;

@@ -1,10 +1,9 @@
 import type { Clock } from '../../core/util/clock.ts';
 import type { AgentContext } from '../context.ts';
-import { json } from '../http/answers.ts';
-import type { Route } from '../http/port.ts';
-import { choiceOf } from '../http/query.ts';
+import { choiceOf, HttpError, json, type Route } from '../http/port.ts';
 import { NetworkView } from '../view/network.ts';
 import { type SpreadKind, SpreadWatch } from '../view/spread.ts';
+import { TrafficRecorder } from '../view/traffic.ts';
 import type { View } from '../view/view.ts';
 import { refusing } from './actions.ts';
 
@@ -67,4 +66,19 @@ export function diagnosisRoutes({ cluster }: AgentContext, view: View, clock: Cl
         }),
     },
   ];
+}
+
+export function trafficRoute({ cluster }: AgentContext, clock: Clock): Route {
+  const recorder = new TrafficRecorder(cluster, clock);
+  return {
+    method: 'GET',
+    path: '/v1/hearsay/traffic',
+    access: 'read',
+    summary: 'Shows what this member sent, received and dropped in the last 15 minutes.',
+    handle: () => {
+      const { traffic } = recorder;
+      if (!traffic) throw new HttpError(503, 'The agent has just started. Ask again in a second.');
+      return json(traffic);
+    },
+  };
 }

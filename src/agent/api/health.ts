@@ -1,6 +1,5 @@
 import type { AgentContext } from '../context.ts';
-import { text } from '../http/answers.ts';
-import type { Route } from '../http/port.ts';
+import { type Route, text } from '../http/port.ts';
 
 const UNREACHABLE = 'unreachable\nthe other members do not reach the address of this agent: set `advertise`';
 

@@ -1,9 +1,7 @@
 import { printable } from '../../core/util/printable.ts';
 import type { HearsayError, KeyChangeOptions, KeyRotation } from '../../index.ts';
 import type { AgentContext } from '../context.ts';
-import { HttpError, json } from '../http/answers.ts';
-import type { HttpRequest, HttpResponse, Route } from '../http/port.ts';
-import { bodyOf, isOn } from '../http/query.ts';
+import { bodyOf, HttpError, type HttpRequest, type HttpResponse, isOn, json, type Route } from '../http/port.ts';
 import { refusing } from './actions.ts';
 
 /** The answer to `GET /v1/operator/keyring` is a list with this single element, as in Consul. */

@@ -1,12 +1,12 @@
 // The replicas of programs' maps that API clients make the agent keep.
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { MapRequest } from '../../cluster/api/maps/map-requests.ts';
+import { parseMixed } from '../../cluster/leaf/request.ts';
 import { bytesEqual } from '../../core/util/bytes.ts';
-import type { Cluster, ClusterMap, MapOptions } from '../../index.ts';
-import { HttpError } from '../http/answers.ts';
+import type { Cluster, ClusterMap, HearsayError, MapOptions } from '../../index.ts';
+import { HttpError } from '../http/port.ts';
 import { KV_MAP } from '../services/kv-store.ts';
 import { WriteCopies } from '../services/write-copies.ts';
-import { askHolder } from './map-holder.ts';
 
 /**
  * Maximum number of maps that API clients can make this agent open, in addition to the agent's own maps. Each open map
@@ -68,4 +68,23 @@ function checkRoom(cluster: Cluster, name: string): void {
   const counted = [...new Set([...cluster.mapNames(), name])].filter((one) => !OWN_MAPS.includes(one));
   if (counted.length > OPENED_MAX)
     throw new HttpError(409, `This member has ${OPENED_MAX} maps open, and opens no more for clients.`);
+}
+
+/** Runs a request at a member that holds the map. Rejects with an HttpError when there is none, or none answers. */
+export async function askHolder(
+  cluster: Cluster,
+  request: MapRequest,
+  value?: Uint8Array,
+): Promise<ReturnType<typeof parseMixed>> {
+  try {
+    return parseMixed(await cluster.requestMap(request, value));
+  } catch (error) {
+    const { code, message } = error as HearsayError;
+    if (code === 'ERR_TIMEOUT') throw new HttpError(503, message, { 'x-hearsay-code': code });
+    if (code !== 'ERR_MAP_UNAVAILABLE') throw error;
+    throw new HttpError(
+      404,
+      `No member has a map ${JSON.stringify(request.map)}. A program opens it with cluster.map().`,
+    );
+  }
 }

@@ -1,11 +1,9 @@
 import type { MapRequest } from '../../cluster/api/maps/map-requests.ts';
 import { errorMessage } from '../../core/util/error-message.ts';
 import type { AgentContext } from '../context.ts';
-import { HttpError, json } from '../http/answers.ts';
-import type { HttpRequest, HttpResponse, Route } from '../http/port.ts';
+import { HttpError, type HttpRequest, type HttpResponse, json, type Route } from '../http/port.ts';
 import { refusing } from './actions.ts';
-import { askHolder } from './map-holder.ts';
-import { keeperOf } from './map-replicas.ts';
+import { askHolder, keeperOf } from './map-replicas.ts';
 
 const VALUE_PATH = '/v1/hearsay/maps/:name/value';
 const KEY = { key: 'The key.' };

@@ -1,8 +1,7 @@
 import type { Clock } from '../../core/util/clock.ts';
 import type { Cluster, ClusterMap, MapRecord } from '../../index.ts';
 import type { AgentContext } from '../context.ts';
-import { HttpError, json } from '../http/answers.ts';
-import type { Route } from '../http/port.ts';
+import { HttpError, json, type Route } from '../http/port.ts';
 import { KV_MAP, readEntry } from '../services/kv-store.ts';
 import type { MapEntries, MapEntry, MapSummary } from '../view/messages.ts';
 import { beginningOf, TEXT_MAX } from '../view/text.ts';

@@ -2,8 +2,7 @@
 // more, because an empty answer would make a proxy drop all its backends.
 import type { Clock } from '../../core/util/clock.ts';
 import type { AgentContext } from '../context.ts';
-import { HttpError } from '../http/answers.ts';
-import type { Route } from '../http/port.ts';
+import { HttpError, type Route } from '../http/port.ts';
 import { caughtUp } from '../services/caught-up.ts';
 
 /**

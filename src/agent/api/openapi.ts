@@ -1,5 +1,4 @@
-import { json } from '../http/answers.ts';
-import type { Route } from '../http/port.ts';
+import { json, type Route } from '../http/port.ts';
 
 const ACCESS: Readonly<Record<Route['access'], string>> = {
   open: 'Needs no token.',

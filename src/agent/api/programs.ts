@@ -3,8 +3,7 @@ import { topicArgument } from '../../cluster/input/arguments.ts';
 import { EventBuffer } from '../../core/util/event-buffer.ts';
 import type { Cluster, TopicGap, TopicMessage } from '../../index.ts';
 import type { AgentContext } from '../context.ts';
-import { HttpError, json, jsonLines } from '../http/answers.ts';
-import type { Route } from '../http/port.ts';
+import { HttpError, json, jsonLines, type Route } from '../http/port.ts';
 import { refusing } from './actions.ts';
 
 /** What may wait for a slow reader of a topic. Beyond either limit, the oldest messages are dropped. */
@@ -97,5 +96,19 @@ function lineOf({ from, topic, data }: TopicMessage, namesTopic: boolean): Topic
     ...(namesTopic && { topic }),
     encoding,
     data: Buffer.from(data).toString(encoding),
+  };
+}
+
+export function shardsRoute({ shards, programs }: AgentContext): Route {
+  return {
+    method: 'GET',
+    path: '/v1/hearsay/shards',
+    access: 'read',
+    summary: 'Lists shards and singletons: which host has what, what is moving, and how many calls fail.',
+    handle: async () => {
+      const all = await shards.survey();
+      if (all.length > 0) await programs.read();
+      return json(all.map((status) => programs.withActivity(status)));
+    },
   };
 }

@@ -1,9 +1,7 @@
 import { zoneNameOf } from '../../cluster/api/operations/zone-name.ts';
 import type { Instance } from '../../index.ts';
 import type { AgentContext } from '../context.ts';
-import { HttpError, json } from '../http/answers.ts';
-import type { Route } from '../http/port.ts';
-import { isOn } from '../http/query.ts';
+import { HttpError, isOn, json, type Route } from '../http/port.ts';
 import { type FailedInstance, type ServiceState, shownStatusOf } from '../services/service-health.ts';
 import type { CheckOutput, ServiceDetails, ServiceInstance, ServiceSummary } from '../view/messages.ts';
 import { refusing } from './actions.ts';

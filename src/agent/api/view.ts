@@ -1,6 +1,5 @@
 import type { AgentContext } from '../context.ts';
-import { HttpError, json } from '../http/answers.ts';
-import type { Route } from '../http/port.ts';
+import { HttpError, json, type Route } from '../http/port.ts';
 import type { MemberDetails } from '../view/messages.ts';
 import type { View } from '../view/view.ts';
 import { toInstance } from './services.ts';

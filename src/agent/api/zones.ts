@@ -1,7 +1,6 @@
 import type { ZoneInfo } from '../../index.ts';
 import type { AgentContext } from '../context.ts';
-import { json } from '../http/answers.ts';
-import type { Route } from '../http/port.ts';
+import { json, type Route } from '../http/port.ts';
 
 export function zonesRoute({ cluster }: AgentContext): Route {
   return {

@@ -1,9 +1,17 @@
 import { parseBoolean, parseChoice, parseText } from '../../core/util/parse.ts';
 import { refusing } from '../api/actions.ts';
 import type { RunningCheck } from '../checks/running-check.ts';
-import { HttpError, json, text } from '../http/answers.ts';
-import type { HttpRequest, HttpResponse, Route } from '../http/port.ts';
-import { bodyOf, isOn, parameter } from '../http/query.ts';
+import {
+  bodyOf,
+  HttpError,
+  type HttpRequest,
+  type HttpResponse,
+  isOn,
+  json,
+  parameter,
+  type Route,
+  text,
+} from '../http/port.ts';
 import { type CheckStatus, readCheck, readService, type ServiceDefinition, STATUSES } from '../services/definition.ts';
 import { type LocalService, worstOf } from '../services/local-services.ts';
 import { answerList, type ConsulContext, FILTER } from './asked.ts';

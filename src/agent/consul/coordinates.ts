@@ -1,8 +1,6 @@
 import { refusing } from '../api/actions.ts';
-import { HttpError, json } from '../http/answers.ts';
-import type { Route } from '../http/port.ts';
-import { answerList, type ConsulContext } from './asked.ts';
-import { datacenterIn } from './scope.ts';
+import { HttpError, json, type Route } from '../http/port.ts';
+import { answerList, type ConsulContext, datacenterIn } from './asked.ts';
 
 interface ConsulCoordinate {
   readonly Node: string;

@@ -1,4 +1,4 @@
-import { HttpError } from '../http/answers.ts';
+import { HttpError } from '../http/port.ts';
 
 /**
  * The maximum length of a filter. Filters are untrusted, and the parser recurses for each level of brackets, so a long

@@ -1,7 +1,7 @@
 import type { Clock } from '../../core/util/clock.ts';
+import { partitionPoint } from '../../core/util/search.ts';
 import type { ClusterMap } from '../../index.ts';
 import { entriesBelow, readEntry } from '../services/kv-store.ts';
-import { SortedKeys } from './sorted-keys.ts';
 
 /**
  * Maximum number of marks, which record deletions and out-of-order writes by key (see KvIndex). When the oldest mark is
@@ -9,6 +9,34 @@ import { SortedKeys } from './sorted-keys.ts';
  * index, and no client misses the change.
  */
 const MARKS_MAX = 1024;
+
+/** A sorted set of keys. The keys with a given prefix are adjacent, so listing them needs no scan of all keys. */
+export class SortedKeys {
+  readonly #keys: string[];
+
+  /** `sorted` must be in order. */
+  constructor(sorted: string[] = []) {
+    this.#keys = sorted;
+  }
+
+  set(key: string, isPresent: boolean): void {
+    const at = this.#firstFrom(key);
+    if (isPresent === (this.#keys[at] === key)) return;
+    if (isPresent) this.#keys.splice(at, 0, key);
+    else this.#keys.splice(at, 1);
+  }
+
+  below(prefix: string): string[] {
+    const from = this.#firstFrom(prefix);
+    let end = from;
+    while (this.#keys[end]?.startsWith(prefix)) end++;
+    return this.#keys.slice(from, end);
+  }
+
+  #firstFrom(key: string): number {
+    return partitionPoint(this.#keys.length, (i) => (this.#keys[i] as string) < key);
+  }
+}
 
 /**
  * Computes the index of a key prefix for blocking queries. As in Consul, it is the highest ModifyIndex of the keys with

@@ -1,7 +1,7 @@
 import { distancesTo, roundTripsByName } from '../../cluster/api/calls/nearest.ts';
 import type { Clock } from '../../core/util/clock.ts';
 import type { Cluster } from '../../index.ts';
-import { HttpError } from '../http/answers.ts';
+import { HttpError } from '../http/port.ts';
 
 /** How long distances are used before the engine is asked again, ms. Round trips change slowly. */
 const REFRESH_MS = 10_000;

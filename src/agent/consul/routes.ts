@@ -1,8 +1,7 @@
 import type { Clock } from '../../core/util/clock.ts';
 import { BlockingQueries } from '../api/blocking.ts';
 import type { AgentContext } from '../context.ts';
-import { HttpError, json } from '../http/answers.ts';
-import type { Route } from '../http/port.ts';
+import { HttpError, json, type Route } from '../http/port.ts';
 import { NOT_SAVED, warningHeaders } from '../system/saved-files.ts';
 import { localRoutes } from './agent.ts';
 import type { ConsulContext } from './asked.ts';

@@ -1,14 +1,13 @@
+import { useSignal } from '@preact/signals';
 import { render } from 'preact';
-import { Alone, Loading, TokenForm } from './blank.tsx';
 import { Headline } from './headline.tsx';
-import { onKey } from './keys.ts';
 import { isDark, toggleScheme } from './scheme.ts';
-import { wantsToken } from './state/agent.ts';
-import { follow, isLive, isStale } from './state/live.ts';
+import { useToken, wantsToken } from './state/agent.ts';
+import { follow, isLive, isStale, trouble } from './state/live.ts';
 import { type Picture, picture } from './state/picture.ts';
 import { formatRoute, VIEWS, type View } from './state/route.ts';
-import { route } from './state/shell.ts';
-import { EventsView } from './views/events.tsx';
+import { go, route } from './state/shell.ts';
+import { EventsView, toggleHold } from './views/events.tsx';
 import { FailuresView } from './views/failures.tsx';
 import { MapsView } from './views/maps.tsx';
 import { MembersView } from './views/members.tsx';
@@ -119,3 +118,118 @@ function restart(): void {
 
 addEventListener('keydown', onKey);
 render(<App />, document.body);
+
+/** Handles the keyboard shortcuts that work everywhere on the page. The member field handles its own. */
+function onKey(event: KeyboardEvent): void {
+  const { key, target } = event;
+  if (event.ctrlKey || event.metaKey || event.altKey) return;
+  if (target instanceof HTMLInputElement && target.type !== 'range') {
+    if (key === 'Escape') target.blur();
+    return;
+  }
+  const { view, item } = route.value;
+  const next = VIEWS[[...'1234567890'].indexOf(key)];
+  if (next) {
+    go(next);
+    scrollTo(0, 0);
+  } else if (key === 'Escape') {
+    if (item) go(view);
+  } else if (key === '/') {
+    const field = searchField();
+    // Focus synchronously, or the first letters of a fast typist would be lost.
+    if (field) field.focus();
+    else {
+      go('events');
+      // Wait for the next frame, because the search field of the new view exists only after that view has been
+      // rendered.
+      requestAnimationFrame(() => searchField()?.focus());
+    }
+  } else if (key === 'p' && view === 'events' && picture.value) toggleHold(picture.value);
+  else if (key === 'n' || key === 'N' || (view === 'members' && key.startsWith('Arrow'))) {
+    const cells = document.querySelector<HTMLElement>('.cells');
+    // Elsewhere, as in a member's details, the arrow keys scroll.
+    if (target === cells || (key.startsWith('Arrow') && (target as Element).closest('aside'))) return;
+    if (!cells) walkTable(key);
+    cells?.focus();
+    cells?.dispatchEvent(new KeyboardEvent('keydown', { key }));
+  } else return;
+  event.preventDefault();
+}
+
+/** Moves the focus between the rows of the member table, as between the cells of the field. */
+function walkTable(key: string): void {
+  const links = [...document.querySelectorAll<HTMLElement>('a[data-state]')];
+  if (['N', 'ArrowUp', 'ArrowLeft'].includes(key)) links.reverse();
+  const next = links.indexOf(document.activeElement as HTMLElement) + 1;
+  const isDown = ({ dataset }: HTMLElement): boolean => !'ab'.includes(dataset['state'] ?? '');
+  (key.startsWith('Arrow') ? links[next] : (links.slice(next).find(isDown) ?? links.find(isDown)))?.focus();
+}
+
+function searchField(): HTMLInputElement | null {
+  return document.querySelector<HTMLInputElement>('.search');
+}
+
+/** Shown until the first member list has arrived. */
+function Loading() {
+  if (trouble.value)
+    return (
+      <div class="blank">
+        <h2>The agent does not answer this page</h2>
+        <p>{trouble.value}</p>
+        <p class="soft">Trying again.</p>
+      </div>
+    );
+  return (
+    <div class="blank">
+      <h2>Reading the list of members …</h2>
+      <p class="soft">This takes less than a second.</p>
+    </div>
+  );
+}
+
+/** Shown when the agent knows no other member. */
+function Alone({ picture: { agent } }: { readonly picture: Picture }) {
+  return (
+    <div class="blank">
+      <h2>Start another member and tell it where this one is</h2>
+      <p>
+        <code>hearsay agent --join {agent.address}</code>
+      </p>
+      <p class="soft">It appears here as soon as it has joined.</p>
+    </div>
+  );
+}
+
+/** Asks for the token that the agent wants. It is kept until the window is closed. */
+function TokenForm({ onDone }: { onDone(): void }) {
+  const token = useSignal('');
+  return (
+    <form
+      class="blank"
+      onSubmit={(event) => {
+        event.preventDefault();
+        if (useToken(token.value)) onDone();
+      }}
+    >
+      <h2>The agent asks for a token</h2>
+      <p>{wantsToken.value}</p>
+      <p>
+        <label>
+          Token{' '}
+          <input
+            class="search"
+            type="password"
+            autocomplete="off"
+            value={token.value}
+            onInput={({ currentTarget }) => {
+              token.value = currentTarget.value;
+            }}
+          />
+        </label>{' '}
+        <button type="submit" class="link">
+          Use it
+        </button>
+      </p>
+    </form>
+  );
+}

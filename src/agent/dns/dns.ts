@@ -1,7 +1,7 @@
 import { systemClock } from '../../cluster/bridge/system-clock.ts';
 import { formatHostPort } from '../../core/util/address.ts';
 import type { AgentContext } from '../context.ts';
-import { addressOf } from '../settings/http-settings.ts';
+import { addressOf } from '../settings/options.ts';
 import type { Settings } from '../settings/table.ts';
 import { Names } from './names.ts';
 import { DnsResponder } from './responder.ts';

@@ -1,6 +1,5 @@
 import { parseIp } from '../../core/util/address.ts';
-import { counter } from '../../extensions/metrics/metric.ts';
-import type { Metric } from '../../extensions/metrics/text.ts';
+import { counter, type Metric } from '../../extensions/metrics/metric.ts';
 import type { Instance, Member } from '../../index.ts';
 import { AnswerWriter, encodeName, type Section } from './answer-writer.ts';
 import { type Asked, readAsked } from './asked.ts';

@@ -1,11 +1,8 @@
 import { runScript } from '../../cluster/seeds/run-script.ts';
-import { counter, gauge } from '../../extensions/metrics/metric.ts';
-import type { Metric } from '../../extensions/metrics/text.ts';
+import { counter, gauge, type Metric } from '../../extensions/metrics/metric.ts';
 import type { Cluster, Member } from '../../index.ts';
-import { environment, input } from './contract.ts';
 import type { Handler, MemberEvent } from './handler.ts';
-import { HandlerQueue, type Trigger } from './handler-queue.ts';
-import { toUserEvent } from './user-event.ts';
+import { toUserEvent, type UserEvent } from './user-event.ts';
 
 /** A script that runs longer is killed. */
 const SCRIPT_MS = 60_000;
@@ -15,6 +12,72 @@ const FORGOTTEN_MS = 10_000;
 interface HandlersLog {
   debug(fields: object, message: string): void;
   warn(fields: object, message: string): void;
+}
+
+/** Maximum number of user events that wait for one handler. */
+export const USER_EVENTS_MAX = 1024;
+
+/** The input of one run of a handler script: a member event with the members it concerns, or one user event. */
+type Trigger =
+  | { readonly event: MemberEvent; readonly members: readonly Member[] }
+  | { readonly event: 'user'; readonly user: UserEvent };
+
+type MemberChanges = Map<string, { readonly event: MemberEvent; readonly member: Member }>;
+
+/**
+ * The events that wait for one handler while its script runs. Only the latest event of each member is kept, which
+ * bounds the queue. Members with the same kind of event, such as all that have joined, are passed to one run of the
+ * script. User events are not merged, and stay in order.
+ */
+export class HandlerQueue {
+  readonly handler: Handler;
+  readonly #waiting: (MemberChanges | UserEvent)[] = [];
+  #changes: MemberChanges | undefined;
+  #users = 0;
+
+  constructor(handler: Handler) {
+    this.handler = handler;
+  }
+
+  get waiting(): number {
+    return this.#users + (this.#changes?.size ?? 0);
+  }
+
+  addMember(event: MemberEvent, member: Member): void {
+    if (!this.#changes) {
+      this.#changes = new Map();
+      this.#waiting.push(this.#changes);
+    }
+    // Delete the entry first, so that the latest event goes to the end of the map's order.
+    this.#changes.delete(member.name);
+    this.#changes.set(member.name, { event, member });
+  }
+
+  /** Queues a user event. Returns false, and drops the event, when too many are waiting. */
+  addUser(event: UserEvent): boolean {
+    if (this.#users >= USER_EVENTS_MAX) return false;
+    this.#users++;
+    this.#waiting.push(event);
+    return true;
+  }
+
+  /** Removes and returns the next triggers, one for each kind of event. Empty when nothing waits. */
+  take(): Trigger[] {
+    const next = this.#waiting.shift();
+    if (next === undefined) return [];
+    if (!(next instanceof Map)) {
+      this.#users--;
+      return [{ event: 'user', user: next }];
+    }
+    this.#changes = undefined;
+    const byEvent = new Map<MemberEvent, Member[]>();
+    for (const { event, member } of next.values()) {
+      const members = byEvent.get(event);
+      if (members) members.push(member);
+      else byEvent.set(event, [member]);
+    }
+    return [...byEvent].map(([event, members]) => ({ event, members }));
+  }
 }
 
 /**
@@ -144,4 +207,50 @@ export class Handlers {
     if (problem === undefined) this.#log.debug(fields, 'a handler has run');
     else this.#log.warn({ ...fields, problem }, 'a handler failed');
   }
+}
+
+// The environment and standard input that Serf gives its event handlers, so that scripts written for Serf run
+// unchanged.
+
+/** The environment variables that describe an event to a handler script. */
+export function environment(self: Member, trigger: Trigger): NodeJS.ProcessEnv {
+  const env: NodeJS.ProcessEnv = {};
+  for (const [tag, value] of Object.entries(self.tags))
+    env[`SERF_TAG_${tag.toUpperCase().replace(/[^A-Z0-9_]/g, '_')}`] = text(value);
+  env['SERF_EVENT'] = trigger.event;
+  env['SERF_SELF_NAME'] = text(self.name);
+  env['SERF_SELF_ROLE'] = text(self.tags['role'] ?? '');
+  if (trigger.event === 'user') {
+    env['SERF_USER_EVENT'] = trigger.user.name;
+    // Serf passes its Lamport time here. hearsay has none, so it passes the wall clock, which also grows from event to
+    // event.
+    env['SERF_USER_LTIME'] = String(Date.now());
+  }
+  return env;
+}
+
+/**
+ * Builds a script's standard input. For a member event it has one line per member, with the name, address, role and
+ * tags. For a user event it is the payload.
+ */
+export function input(trigger: Trigger): string | Uint8Array {
+  if (trigger.event !== 'user') return trigger.members.map(line).join('');
+  const { payload } = trigger.user;
+  // The shell's `read` needs a terminating newline.
+  return payload.length === 0 || payload.at(-1) === 10 ? payload : Buffer.concat([payload, Buffer.from('\n')]);
+}
+
+function line({ name, host, tags }: Member): string {
+  const pairs = Object.entries(tags).map(([tag, value]) => `${tag}=${value}`);
+  return `${[name, host, tags['role'] ?? '', pairs.join(',')].map(field).join('\t')}\n`;
+}
+
+/** Names and tags are untrusted, so escape the separators of fields and of members. */
+function field(value: string): string {
+  return value.replaceAll('\t', '\\t').replaceAll('\n', '\\n');
+}
+
+/** Makes a text safe for an environment variable, which cannot hold a zero byte. */
+function text(value: string): string {
+  return value.replaceAll('\0', '');
 }

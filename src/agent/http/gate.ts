@@ -1,7 +1,6 @@
 import { createHash, timingSafeEqual } from 'node:crypto';
 import { isLoopback, parseIp } from '../../core/util/address.ts';
-import { HttpError } from './answers.ts';
-import type { HttpRequest, Route } from './port.ts';
+import { HttpError, type HttpRequest, type Route } from './port.ts';
 
 /** The access rules. All authorization logic is in this file. */
 export interface Access {

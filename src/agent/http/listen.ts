@@ -1,15 +1,16 @@
+import { unwatchFile, watchFile } from 'node:fs';
 import { createServer } from 'node:net';
-import { formatHostPort } from '../../core/util/address.ts';
+import { createSecureContext } from 'node:tls';
+import { formatHostPort, isLoopback, parseIp } from '../../core/util/address.ts';
 import { invalidConfig } from '../../core/util/error-helpers.ts';
 import { HearsayError } from '../../core/util/errors.ts';
-import { CertificateRenewal } from './certificate.ts';
+import { readBytes } from '../input/text.ts';
 import { Dispatcher } from './dispatcher.ts';
 import { type Access, HttpGate } from './gate.ts';
 import { HTTP_LIMITS, type HttpLimits } from './limits.ts';
 import { loadUws, type Uws } from './load-uws.ts';
 import { NodeServer } from './node-server.ts';
 import type { Channel, HttpServer, Route } from './port.ts';
-import { checkProtection } from './protection.ts';
 import type { Certificate, ServerFace } from './server-face.ts';
 import { UwsServer } from './uws-server.ts';
 
@@ -31,6 +32,64 @@ export interface ListenOptions {
   readonly onFault?: (error: unknown, request: string) => void;
   /** For tests: the file from which the module uWebSockets.js is resolved. */
   readonly uwsFrom?: string;
+}
+
+/** How often the certificate's files are checked for changes, ms. Certificates are renewed weeks before they expire. */
+const LOOK_MS = 30_000;
+
+/**
+ * Switches a server to the new certificate when the certificate's files have changed. Open connections are not
+ * affected.
+ */
+class CertificateRenewal {
+  readonly #certificate: Certificate;
+  readonly #server: ServerFace;
+  #used: string;
+
+  /** Throws ERR_CONFIG_INVALID when the files cannot be used. `onFault` is called when renewed files cannot be used. */
+  constructor(certificate: Certificate, server: ServerFace, onFault: (error: unknown, what: string) => void) {
+    this.#certificate = certificate;
+    this.#server = server;
+    this.#used = readCertificate(this.#certificate);
+    const look = (): void => {
+      try {
+        this.renew();
+      } catch (error) {
+        onFault(error, 'reading the new certificate; the old one stays');
+      }
+    };
+    for (const file of Object.values(this.#certificate))
+      watchFile(file, { interval: LOOK_MS, persistent: false }, look);
+  }
+
+  /**
+   * Reloads the certificate, and returns true if it has changed. Throws when it is unusable, for example when only one
+   * of its two files has been replaced so far.
+   */
+  renew(): boolean {
+    const next = readCertificate(this.#certificate);
+    if (next === this.#used) return false;
+    this.#server.renewCertificate();
+    this.#used = next;
+    return true;
+  }
+
+  end(): void {
+    for (const file of Object.values(this.#certificate)) unwatchFile(file);
+  }
+}
+
+/** The contents of both files. Throws ERR_CONFIG_INVALID when they cannot be used. */
+export function readCertificate({ certFile, keyFile }: Certificate): string {
+  try {
+    const [cert, key] = [readBytes(certFile).toString(), readBytes(keyFile).toString()];
+    createSecureContext({ cert, key });
+    return `${cert}\0${key}`;
+  } catch (error) {
+    throw new HearsayError('ERR_CONFIG_INVALID', `http: the certificate is unusable: ${(error as Error).message}`, {
+      cause: error,
+    });
+  }
 }
 
 /**
@@ -145,4 +204,21 @@ async function bind(listening: Promise<number>, address: string): Promise<number
     const why = code === undefined ? message : (WHY[code] ?? message);
     throw new HearsayError('ERR_BIND_FAILED', `http: cannot listen on ${address}: ${why}`, { cause: error });
   }
+}
+
+/**
+ * Throws ERR_CONFIG_INVALID when other machines can reach `host` without protection. Such an address needs tokens, and
+ * a certificate that protects them in transit. Neither is required behind a proxy.
+ */
+export function checkProtection(host: string, { tokens = [], isBehindProxy }: Access, certificate?: Certificate): void {
+  const ip = parseIp(host);
+  if (host === 'localhost' || (ip && isLoopback(ip)) || isBehindProxy) return;
+  const missing = [
+    ...(tokens.length > 0 ? [] : ['--http-tokens FILE']),
+    ...(certificate ? [] : ['--http-certificate FILE and --http-key FILE']),
+  ];
+  if (missing.length === 0) return;
+  throw invalidConfig(
+    `http: other machines can reach ${host}. Add ${missing.join(', and ')}; or --behind-proxy, if a proxy encrypts and only it can reach this port`,
+  );
 }

@@ -11,13 +11,12 @@ import { createServer as createTlsServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { type WebSocket, WebSocketServer } from 'ws';
-import { HttpError } from './answers.ts';
 import { HttpCaller } from './caller.ts';
 import { type Dispatcher, hasBody, refusal, tooLarge } from './dispatcher.ts';
 import { type RequestHead, VIEWER_PROTOCOL } from './gate.ts';
 import { HEADER_BYTES, VIEWER_IDLE_S, VIEWER_MESSAGE_BYTES } from './limits.ts';
 import { outgoing, pump } from './outgoing.ts';
-import type { HttpResponse, Viewer } from './port.ts';
+import { HttpError, type HttpResponse, type Viewer } from './port.ts';
 import type { Certificate, Endpoint, ServerFace } from './server-face.ts';
 
 const EMPTY = new Uint8Array(0);

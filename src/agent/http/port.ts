@@ -3,6 +3,9 @@
  * uWebSockets.js and on `node:http`.
  */
 
+import { describe } from '../../cluster/input/describe.ts';
+import { parseBoolean, parseChoice, parseDuration } from '../../core/util/parse.ts';
+import { decodeText } from '../input/text.ts';
 import type { HttpCaller } from './caller.ts';
 
 /** A request. All values are copies: a handler may keep them. */
@@ -96,4 +99,86 @@ export interface HttpServer {
   renewCertificate(): boolean;
   /** Stops accepting requests, and gives the running ones until the deadline to finish. */
   close(deadlineMs: number): Promise<void>;
+}
+
+/** An error that refuses a request. Its message becomes the response's body, and says what to do. */
+export class HttpError extends Error {
+  readonly status: number;
+  readonly headers: Readonly<Record<string, string>>;
+
+  constructor(status: number, message: string, headers: Readonly<Record<string, string>> = {}) {
+    super(message);
+    this.name = 'HttpError';
+    this.status = status;
+    this.headers = headers;
+  }
+}
+
+export function json(value: unknown, headers: Readonly<Record<string, string>> = {}): HttpResponse {
+  return { status: 200, headers: { 'content-type': 'application/json', ...headers }, body: JSON.stringify(value) };
+}
+
+export function text(body: string, status = 200, headers: Readonly<Record<string, string>> = {}): HttpResponse {
+  return { status, headers: { 'content-type': 'text/plain; charset=utf-8', ...headers }, body: `${body}\n` };
+}
+
+/** Streams one JSON value per line, each as soon as it is available. */
+export function jsonLines(items: AsyncIterable<unknown>): HttpResponse {
+  return { status: 200, headers: { 'content-type': 'application/x-ndjson' }, body: lines(items) };
+}
+
+async function* lines(items: AsyncIterable<unknown>): AsyncGenerator<string> {
+  for await (const item of items) yield `${JSON.stringify(item)}\n`;
+}
+
+/** Runs a route. If the route throws synchronously, the returned promise rejects. */
+export function answerOf(route: Route, request: HttpRequest): Promise<HttpResponse> {
+  try {
+    return Promise.resolve(route.handle(request));
+  } catch (error) {
+    return Promise.reject(error);
+  }
+}
+
+/**
+ * Reads a boolean query parameter such as `?passing`. It counts as true when it is present, unless its value means
+ * false.
+ */
+export function isOn(query: URLSearchParams, name: string): boolean {
+  return query.has(name) && parseBoolean(query.get(name)) !== false;
+}
+
+/** The value of a parameter; undefined when it is absent or empty. Throws an HttpError when it is wrong. */
+export function parameter<T>(
+  query: URLSearchParams,
+  name: string,
+  expected: string,
+  parse: (text: string) => T | undefined,
+): T | undefined {
+  const text = query.get(name);
+  if (!text) return undefined;
+  const value = parse(text);
+  if (value === undefined) throw new HttpError(400, `${name}: expected ${expected}, got ${describe(text)}`);
+  return value;
+}
+
+/** Reads a query parameter that is a duration, in ms. */
+export function durationOf(query: URLSearchParams, name: string): number | undefined {
+  return parameter(query, name, 'a duration with a unit, such as 30s', parseDuration);
+}
+
+export function choiceOf<T extends string>(query: URLSearchParams, name: string, all: readonly T[]): T | undefined {
+  return parameter(query, name, `one of ${all.join(', ')}`, (text) => parseChoice(text, all));
+}
+
+/**
+ * The body of a request as JSON. An error's message quotes nothing of the body, because it may hold an encryption key.
+ */
+export function bodyOf({ body }: Pick<HttpRequest, 'body'>): unknown {
+  try {
+    return JSON.parse(decodeText('body', body).text);
+  } catch (error) {
+    const place = /at position \d+/.exec((error as Error).message)?.[0];
+    throw new HttpError(400, `The body is not JSON${place === undefined ? '' : `: there is a mistake ${place}`}.`);
+  }
 }

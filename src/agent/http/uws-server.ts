@@ -1,14 +1,13 @@
 import { once } from 'node:events';
 import { STATUS_CODES } from 'node:http';
 import { type AddressInfo, createServer } from 'node:net';
-import { HttpError } from './answers.ts';
 import { HttpCaller } from './caller.ts';
 import { type Admission, type Dispatcher, hasBody, refusal, tooLarge, tooSlow } from './dispatcher.ts';
 import type { RequestHead } from './gate.ts';
 import { VIEWER_IDLE_S, VIEWER_MESSAGE_BYTES } from './limits.ts';
 import type { Uws, UwsApp, UwsRequest, UwsResponse, UwsSocket } from './load-uws.ts';
 import { outgoing, pump } from './outgoing.ts';
-import type { Channel, HttpResponse, Viewer } from './port.ts';
+import { type Channel, HttpError, type HttpResponse, type Viewer } from './port.ts';
 import type { Endpoint, ServerFace } from './server-face.ts';
 
 /**

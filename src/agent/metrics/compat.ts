@@ -1,5 +1,4 @@
-import { counter, gauge } from '../../extensions/metrics/metric.ts';
-import type { Metric } from '../../extensions/metrics/text.ts';
+import { counter, gauge, type Metric } from '../../extensions/metrics/metric.ts';
 import type { ClusterStats } from '../../index.ts';
 
 /**

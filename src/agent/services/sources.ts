@@ -3,12 +3,10 @@ import { atomicWriter } from '../../cluster/api/maps/atomic-file.ts';
 import { HearsayError } from '../../index.ts';
 import type { AgentContext } from '../context.ts';
 import type { Settings } from '../settings/table.ts';
-import type { SavedFile } from '../system/saved-files.ts';
+import type { SavedFile, SavedFiles } from '../system/saved-files.ts';
 import type { CheckDefinition, ServiceDefinition } from './definition.ts';
 import { KvFiles } from './kv-files.ts';
-import type { LocalServices } from './local-services.ts';
-import { SERVICES_FORMAT, ServicesText } from './services-text.ts';
-import { keepReports } from './ttl-reports.ts';
+import type { LocalCheck, LocalService, LocalServices } from './local-services.ts';
 
 const FILE = 'services.json';
 
@@ -20,6 +18,78 @@ interface Kept {
 }
 
 type ServiceSettings = Pick<Settings, 'services' | 'checks'>;
+
+/** The version of the format of services.json. */
+const SERVICES_FORMAT = 1;
+
+// Not Buffer.from(), because a small Buffer keeps its whole pool alive.
+const encoder = new TextEncoder();
+const HEAD: Uint8Array = encoder.encode(`{"format":${SERVICES_FORMAT},"services":[`);
+const MIDDLE = encoder.encode('],"checks":[');
+const END = encoder.encode(']}');
+
+type Entry = LocalService | LocalCheck;
+
+const REPORTS_FILE = 'reports.json';
+const REPORTS_FORMAT = 1;
+
+/**
+ * Saves the time of each TTL check's last report, so that a restart of the agent does not extend the check's deadline.
+ * Returns the times that the previous run has saved, by check.
+ *
+ * Reports are frequent, so they have a small file of their own, and no request waits for that file to be written.
+ */
+async function keepReports(
+  folder: string,
+  services: LocalServices,
+  files: SavedFiles,
+): Promise<ReadonlyMap<string, unknown>> {
+  const write = atomicWriter(join(folder, REPORTS_FILE));
+  const file = files.add(join(folder, REPORTS_FILE), () => {
+    const checks = services.checks.filter(({ running }) => running.definition.way.type === 'ttl');
+    const reports = checks.map(({ running }) => [running.definition.id, running.reportedAt]);
+    return write([Buffer.from(JSON.stringify({ format: REPORTS_FORMAT, reports }))]);
+  });
+  const saved = await file.load(REPORTS_FORMAT, ({ reports }: { reports: [string, unknown][] }) => new Map(reports));
+  services.followReports(() => file.changed());
+  return saved ?? new Map();
+}
+
+/** The JSON of the services and checks that programs have registered. Only what has changed is serialized again. */
+class ServicesText {
+  readonly #source: LocalServices;
+  /** Each text begins with a comma. A new definition comes as a new entry. */
+  readonly #texts = new WeakMap<Entry, Uint8Array>();
+
+  constructor(source: LocalServices) {
+    this.#source = source;
+    source.follow((serviceId) => {
+      for (const check of source.ownChecksOf(serviceId)) this.#texts.delete(check);
+    });
+  }
+
+  chunks(): Uint8Array[] {
+    return [HEAD].concat(this.#listOf(this.#source.services), MIDDLE, this.#listOf(this.#source.checks), END);
+  }
+
+  #listOf(entries: readonly Entry[]): Uint8Array[] {
+    const list = entries
+      .filter(({ origin }) => origin === 'program')
+      .map((one) => this.#texts.get(one) ?? this.#encode(one));
+    if (list[0]) list[0] = list[0].subarray(1);
+    return list;
+  }
+
+  #encode(entry: Entry): Uint8Array {
+    const saved =
+      'running' in entry
+        ? { ...entry.running.definition, status: entry.running.status }
+        : { ...entry.definition, checks: [] };
+    const text = encoder.encode(`,${JSON.stringify(saved)}`);
+    this.#texts.set(entry, text);
+    return text;
+  }
+}
 
 /**
  * Loads an agent's services from the two sources other than HTTP. One is its settings. The other is a file in which the

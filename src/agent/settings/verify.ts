@@ -5,12 +5,10 @@ import { resolveOptions } from '../../cluster/input/resolve-options.ts';
 import { invalidConfig } from '../../core/util/error-helpers.ts';
 import { HearsayError } from '../../core/util/errors.ts';
 import { INSTANCES_MAX } from '../../features/registry/record.ts';
-import { readCertificate } from '../http/certificate.ts';
-import { chooseServer } from '../http/listen.ts';
+import { chooseServer, readCertificate } from '../http/listen.ts';
 import type { Warn } from '../input/text.ts';
 import { CHECKS_MAX } from '../services/local-services.ts';
-import { httpOptions } from './http-settings.ts';
-import { clusterOptions, readKeys } from './options.ts';
+import { clusterOptions, httpOptions, readKeys } from './options.ts';
 import { type ReadSettings, readSettings, type SettingsSources } from './read.ts';
 import type { Settings } from './table.ts';
 

@@ -13,7 +13,7 @@ import { metricsRoutes } from '../metrics/routes.ts';
 import { MemberFinder } from '../seeds/member-finder.ts';
 import { EarlierFailures } from '../services/earlier-failures.ts';
 import { ServiceSources } from '../services/sources.ts';
-import { addressesOf } from '../settings/http-settings.ts';
+import { addressesOf } from '../settings/options.ts';
 import type { Settings } from '../settings/table.ts';
 import { Systemd } from './systemd.ts';
 

@@ -10,8 +10,7 @@ import { EXIT_FAILED, EXIT_INTERRUPTED, integer, interruptSignal, outputFile } f
 import { writeReport } from '../output/delivery.ts';
 import { pad, padLeft, seconds, Terminal } from '../output/terminal.ts';
 import { provenanceOf } from '../provenance.ts';
-import { Fleet } from './fleet.ts';
-import { Interrupted, pause, waitUntil } from './wait.ts';
+import { Fleet, Interrupted, pause, waitUntil } from './fleet.ts';
 
 interface AntiEntropyOptions {
   readonly nodes: number;

@@ -2,9 +2,8 @@ import type { EngineConfig } from '../../core/protocol/base/config.ts';
 import { formatAddress } from '../../core/util/address.ts';
 import type { Prng } from '../../core/util/prng.ts';
 import { padLeft, seconds, type Terminal } from '../output/terminal.ts';
-import type { Fleet, FleetNode } from './fleet.ts';
+import { DidNotHappen, type Fleet, type FleetNode, Interrupted, pause, waitUntil } from './fleet.ts';
 import type { Theory } from './theory.ts';
-import { DidNotHappen, Interrupted, pause, waitUntil } from './wait.ts';
 
 /** What all parts of `hearsay gossip` need. */
 export interface Show {

@@ -10,7 +10,7 @@ import { EXIT_FAILED, EXIT_INTERRUPTED, integer, interruptSignal, outputFile, ra
 import { writeReport } from '../output/delivery.ts';
 import { Terminal } from '../output/terminal.ts';
 import { provenanceOf } from '../provenance.ts';
-import { Fleet } from './fleet.ts';
+import { DidNotHappen, Fleet, Interrupted, pause } from './fleet.ts';
 import {
   broadcast,
   crash,
@@ -24,7 +24,6 @@ import {
 } from './gossip-acts.ts';
 import { printSummary } from './gossip-summary.ts';
 import { Theory } from './theory.ts';
-import { DidNotHappen, Interrupted, pause } from './wait.ts';
 
 interface GossipOptions {
   readonly nodes: number;

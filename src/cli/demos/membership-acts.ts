@@ -3,8 +3,7 @@ import { partition } from '../../core/transport/faulty.ts';
 import { formatAddress } from '../../core/util/address.ts';
 import { textOf } from '../../core/util/bytes.ts';
 import { pad, seconds, type Terminal } from '../output/terminal.ts';
-import type { Fleet, FleetEvent, FleetNode } from './fleet.ts';
-import { pause, waitUntil } from './wait.ts';
+import { type Fleet, type FleetEvent, type FleetNode, pause, waitUntil } from './fleet.ts';
 
 export const NAMES = ['amber', 'birch', 'cedar', 'dahlia', 'elm', 'fern', 'ginkgo', 'hazel'] as const;
 type Name = (typeof NAMES)[number];

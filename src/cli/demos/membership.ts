@@ -4,9 +4,8 @@ import { EXIT_FAILED, EXIT_INTERRUPTED, integer, interruptSignal, outputFile } f
 import { writeReport } from '../output/delivery.ts';
 import { pad, padLeft, seconds, Terminal } from '../output/terminal.ts';
 import { provenanceOf } from '../provenance.ts';
-import { Fleet } from './fleet.ts';
+import { Fleet, Interrupted } from './fleet.ts';
 import { type ActResult, acts, NAMES, type Stage, watchEvents } from './membership-acts.ts';
-import { Interrupted } from './wait.ts';
 
 interface MembershipOptions {
   readonly seed: number;

@@ -2,8 +2,7 @@ import { Command, Option } from 'commander';
 import { type ReadSettings, readSettings } from '../../agent/settings/read.ts';
 import { shownSettings } from '../../agent/settings/show.ts';
 import { EXIT_FAILED } from '../options.ts';
-import { complain, printJson, warn } from '../output/output.ts';
-import { alignedRows } from '../output/table.ts';
+import { alignedRows, complain, printJson, warn } from '../output/output.ts';
 import { many } from '../output/terminal.ts';
 import { type AgentFlags, addSettings, sourcesOf } from './agent.ts';
 

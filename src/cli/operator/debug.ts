@@ -3,13 +3,12 @@ import { gzipSync } from 'node:zlib';
 import type { Command } from 'commander';
 import { createTar } from 'nanotar';
 import { type AgentClient, AgentRefused } from '../../agent/client.ts';
-import type { LogLine } from '../../agent/log.ts';
-import { readableLine } from '../../agent/log.ts';
+import { type LogLine, readableLine } from '../../agent/log.ts';
 import { time } from '../../agent/settings/kinds.ts';
-import { containerLimits } from '../container.ts';
 import { outputFile, parsedAs } from '../options.ts';
 import { writeReport } from '../output/delivery.ts';
 import { printJson } from '../output/output.ts';
+import { containerLimits } from '../provenance.ts';
 import { type ClientFlags, clientCommand, connect, untilInterrupted } from './client-command.ts';
 
 interface DebugFlags extends ClientFlags {

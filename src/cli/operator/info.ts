@@ -1,8 +1,7 @@
 import type { Command } from 'commander';
 import type { AgentStats } from '../../agent/api/stats.ts';
 import type { AgentContext } from '../../agent/context.ts';
-import { printJson } from '../output/output.ts';
-import { alignedRows } from '../output/table.ts';
+import { alignedRows, printJson } from '../output/output.ts';
 import { type ClientFlags, clientCommand, connect } from './client-command.ts';
 import { settingRows } from './config.ts';
 

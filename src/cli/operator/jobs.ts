@@ -1,7 +1,6 @@
 import type { Command } from 'commander';
 import { jobCoverageOf, type ProgramsSummary } from '../../agent/view/program-words.ts';
-import { complain, printJson, printLines } from '../output/output.ts';
-import { alignedRows } from '../output/table.ts';
+import { alignedRows, complain, printJson, printLines } from '../output/output.ts';
 import { type ClientFlags, clientCommand, connect } from './client-command.ts';
 
 const HEADER = ['name', 'waiting', 'oldest', 'running', 'slots', 'finished', 'failed', 'repeated'];

@@ -5,8 +5,7 @@ import { InputError, readTextOrInput } from '../../agent/input/text.ts';
 import { printable } from '../../core/util/printable.ts';
 import type { KeyRotation } from '../../index.ts';
 import { EXIT_FAILED } from '../options.ts';
-import { printJson, warn } from '../output/output.ts';
-import { alignedRows } from '../output/table.ts';
+import { alignedRows, printJson, warn } from '../output/output.ts';
 import { many } from '../output/terminal.ts';
 import { type ClientFlags, clientCommand, connect } from './client-command.ts';
 

@@ -10,8 +10,7 @@ import { parseList, parsePairs } from '../../core/util/parse.ts';
 import { printable } from '../../core/util/printable.ts';
 import type { ZoneInfo } from '../../index.ts';
 import { pattern } from '../options.ts';
-import { printJson, printJsonText, warn } from '../output/output.ts';
-import { alignedRows } from '../output/table.ts';
+import { alignedRows, printJson, printJsonText, warn } from '../output/output.ts';
 import { Terminal } from '../output/terminal.ts';
 import { type ClientFlags, clientCommand, connect, untilInterrupted } from './client-command.ts';
 

@@ -1,6 +1,5 @@
 import { type Command, Option } from 'commander';
-import type { LogLine } from '../../agent/log.ts';
-import { readableLine } from '../../agent/log.ts';
+import { type LogLine, readableLine } from '../../agent/log.ts';
 import { printJsonText, printLines } from '../output/output.ts';
 import { type ClientFlags, clientCommand, connect, untilInterrupted } from './client-command.ts';
 

@@ -1,8 +1,7 @@
 import type { Command } from 'commander';
 import { coverageOf, NO_REPORT, type ProgramSummary, type ProgramsSummary } from '../../agent/view/program-words.ts';
 import type { ProgramReport } from '../../index.ts';
-import { complain, printJson, printLines } from '../output/output.ts';
-import { alignedRows } from '../output/table.ts';
+import { alignedRows, complain, printJson, printLines } from '../output/output.ts';
 import { type ClientFlags, clientCommand, connect } from './client-command.ts';
 
 export function programsCommand(): Command {

@@ -3,8 +3,7 @@ import { type AgentClient, AgentRefused } from '../../agent/client.ts';
 import type { CheckOutput, ServiceDetails, ServiceInstance, ServiceSummary } from '../../agent/view/messages.ts';
 import { formatHostPort } from '../../core/util/address.ts';
 import { EXIT_FAILED } from '../options.ts';
-import { complain, printJson, printLines } from '../output/output.ts';
-import { alignedRows } from '../output/table.ts';
+import { alignedRows, complain, printJson, printLines } from '../output/output.ts';
 import { many, Terminal } from '../output/terminal.ts';
 import { type ClientFlags, clientCommand, connect } from './client-command.ts';
 

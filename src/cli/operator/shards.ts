@@ -12,8 +12,7 @@ import { printable } from '../../core/util/printable.ts';
 import { shardOfKey } from '../../features/shards/hosts.ts';
 import type { ShardsStatus } from '../../index.ts';
 import { EXIT_FAILED } from '../options.ts';
-import { complain, printJson, printLines } from '../output/output.ts';
-import { alignedRows } from '../output/table.ts';
+import { alignedRows, complain, printJson, printLines } from '../output/output.ts';
 import { type ClientFlags, clientCommand, connect } from './client-command.ts';
 
 type ShardsFlags = ClientFlags & { readonly key?: string };

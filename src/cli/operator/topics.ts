@@ -2,8 +2,7 @@ import type { Command } from 'commander';
 import type { TopicLine } from '../../agent/api/programs.ts';
 import type { AgentClient } from '../../agent/client.ts';
 import { coverageOf, type ProgramsSummary, rateText } from '../../agent/view/program-words.ts';
-import { complain, printJson, printJsonText, printLines, warn } from '../output/output.ts';
-import { alignedRows } from '../output/table.ts';
+import { alignedRows, complain, printJson, printJsonText, printLines, warn } from '../output/output.ts';
 import { type ClientFlags, clientCommand, connect, untilInterrupted } from './client-command.ts';
 
 type TopicsFlags = ClientFlags & { readonly follow?: boolean; readonly prefix?: boolean };

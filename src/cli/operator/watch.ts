@@ -1,6 +1,5 @@
 import type { Command } from 'commander';
-import { printJsonText } from '../output/output.ts';
-import { alignedRows } from '../output/table.ts';
+import { alignedRows, printJsonText } from '../output/output.ts';
 import { type ClientFlags, clientCommand, connect, untilInterrupted } from './client-command.ts';
 import { addressOf } from './services.ts';
 

@@ -1,8 +1,7 @@
 import type { Command } from 'commander';
 import { placeOf } from '../../agent/api/zones.ts';
 import type { ZoneInfo } from '../../index.ts';
-import { printJson } from '../output/output.ts';
-import { alignedRows } from '../output/table.ts';
+import { alignedRows, printJson } from '../output/output.ts';
 import { Terminal } from '../output/terminal.ts';
 import { type ClientFlags, clientCommand, connect } from './client-command.ts';
 

@@ -6,7 +6,7 @@ import type { ErrorCode, WarningCode } from '../../core/util/errors.ts';
 import type { LayerCaller } from '../../features/layers/call.ts';
 import type { MapCommand } from '../../features/layers/maps.ts';
 import type { LogLevel } from '../events/logger.ts';
-import type { SharedArenas } from '../members/shared-arenas.ts';
+import type { SharedArenas } from '../members/shared-table.ts';
 import type { SourceResult } from '../seeds/lookup.ts';
 import type { RuntimeEvent } from './change-log.ts';
 import type { BroadcastMode, Delivery } from './delivery.ts';

@@ -1,20 +1,21 @@
 import type { EventEmitter } from 'node:events';
-import { isFeatureEvent } from '../../core/protocol/base/events.ts';
+import { isBatchEvent, isFeatureEvent, splitBatch } from '../../core/protocol/base/events.ts';
 import type { GossipEvent, MemberEventName, MemberInfo, ProtocolEvent } from '../../core/protocol/base/types.ts';
 import type { FeatureEvent, MapEvent } from '../../core/protocol/built-in.ts';
 import { formatAddress } from '../../core/util/address.ts';
 import type { WarningCode } from '../../core/util/errors.ts';
+import { BATCH_ENTRY_BYTES, countEntries, endOfEntry } from '../../core/wire/batch.ts';
+import { STATUS } from '../../core/wire/constants.ts';
 import type { RequestEvent, RequestLayer } from '../api/calls/requests.ts';
 import type { Subscriptions } from '../api/topics/topics.ts';
 import { checkEventNames } from '../input/mistakes.ts';
 import { type Member, toMember } from '../members/member.ts';
+import { MemberRow } from '../members/member-row.ts';
 import { EventStreams } from './event-streams.ts';
 import { CLUSTER_EVENTS, type ClusterEventMap, messageOf, publishProbe } from './events.ts';
 import { HeldEvents } from './held-events.ts';
 import { logConflict, logMember, logZone } from './log-lines.ts';
 import { type Logger, silentLogger } from './logger.ts';
-import { memberAt } from './member-at-event.ts';
-import type { TopicBatch } from './topic-batch.ts';
 
 /**
  * Several members may notify this node that they had declared it dead. Notices within this time of the first one cause
@@ -37,6 +38,53 @@ export interface Receivers {
 }
 
 export type Emitter = EventEmitter<ClusterEventMap> & { readonly name: string };
+
+const STATUS_AT = { alive: STATUS.alive, suspect: STATUS.suspect, dead: STATUS.dead, leave: STATUS.left } as const;
+
+/** A batch of broadcasts with topics. It is queued once for each message, so that a message needs no event of its own. */
+export class TopicBatch {
+  readonly type = 'topicBatch';
+  readonly from: string;
+  readonly #batch: Uint8Array;
+  #at = 0;
+
+  constructor(from: string, batch: Uint8Array) {
+    this.from = from;
+    this.#batch = batch;
+  }
+
+  deliverNext(subscriptions: Subscriptions): void {
+    const start = this.#at + BATCH_ENTRY_BYTES;
+    this.#at = endOfEntry(this.#batch, this.#at);
+    subscriptions.deliver(this.from, 'broadcast', this.#batch, start, this.#at);
+  }
+}
+
+/** The same events, with one entry for each message of a batch. */
+export function perMessage(events: readonly GossipEvent[]): readonly (GossipEvent | TopicBatch)[] {
+  if (!events.some(isBatchEvent)) return events;
+  const all: (GossipEvent | TopicBatch)[] = [];
+  for (const event of events) {
+    if (!isBatchEvent(event)) all.push(event);
+    else if (event.type !== 'topic') all.push(...splitBatch(event));
+    else
+      all.push(...new Array<TopicBatch>(countEntries(event.payload)).fill(new TopicBatch(event.from, event.payload)));
+  }
+  return all;
+}
+
+/**
+ * Returns the member as it was at the time of an event. The member table merges a whole batch of updates before it
+ * reports their events. So an event's row may already show a later change of the same member; that change is reported
+ * by a later event.
+ */
+export function memberAt(type: MemberEventName, row: MemberInfo): MemberInfo {
+  const living = row.status === STATUS.suspect ? STATUS.suspect : STATUS.alive;
+  const status = type in STATUS_AT ? STATUS_AT[type as keyof typeof STATUS_AT] : living;
+  const stalled = type === 'stall' || (type !== 'resume' && row.stalled);
+  if (status === row.status && stalled === row.stalled) return row;
+  return { ...(row instanceof MemberRow ? row.toInfo() : row), status, stalled };
+}
 
 /** Turns the events of the engine into those of a Cluster: for its listeners, its iterators and its log. */
 export class Dispatch {

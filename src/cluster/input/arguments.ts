@@ -6,6 +6,7 @@ import { isIntegerWithin } from '../../core/util/numbers.ts';
 import { AS_IS, converted, type Forms, NUMBER } from '../../core/util/options.ts';
 import { META_BYTES_MAX } from '../../core/wire/constants.ts';
 import { encodeFrame, TOPIC_BYTES_MAX } from '../../features/layers/topics/frame.ts';
+import type { Member } from '../members/member.ts';
 import { dataProblem, isAbortSignal, isRecord, parseKey, parseTags, seedProblems } from './checks.ts';
 import { invalidValue } from './describe.ts';
 
@@ -140,4 +141,16 @@ export function keyArgument(key: unknown): Uint8Array {
   const parsed = parseKey(key);
   if (typeof parsed === 'string') throw new HearsayError('ERR_KEY_INVALID', `key: ${parsed}`);
   return parsed;
+}
+
+interface Members {
+  member(name: string): Member | undefined;
+  members(options: { readonly all: boolean }): readonly Member[];
+}
+
+/** The name of a member that is given as an object, a name or an address. */
+export function nameArgument(cluster: Members, field: string, member: Member | string): string {
+  const target = targetArgument(field, member);
+  const found = cluster.member(target) ?? cluster.members({ all: true }).find(({ address }) => address === target);
+  return found?.name ?? target;
 }

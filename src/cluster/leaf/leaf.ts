@@ -15,7 +15,7 @@ import { FRAME, textField } from '../../features/layers/leaves/message.ts';
 import type { LeafAnswerer, LeafEngine, LeafEvent, LeafStats } from '../../features/leaf/engine.ts';
 import type { Answers } from '../api/calls/requests.ts';
 import { failureWarner, lateCall } from '../api/shutdown/late-calls.ts';
-import { untilAborted } from '../api/topics/publish-signal.ts';
+import { untilAborted } from '../api/topics/subscription-signals.ts';
 import {
   type FlushOptions,
   flushSignal,

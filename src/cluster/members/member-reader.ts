@@ -1,8 +1,6 @@
 import { invalidArgument } from '../../core/util/error-helpers.ts';
-import type { Member } from './member.ts';
-import { MemberSnapshot } from './member-snapshot.ts';
-import type { SharedArenas } from './shared-arenas.ts';
-import { SharedTableReader } from './shared-table.ts';
+import { type Member, MemberSnapshot } from './member.ts';
+import { type SharedArenas, SharedTableReader } from './shared-table.ts';
 
 /**
  * What another thread needs to read the members: shared memory and a name. Pass it as `workerData` or with

@@ -1,5 +1,5 @@
 import { memberTableSections } from '../../core/kernels/arenas/member-table.ts';
-import type { EngineKernels } from '../../core/kernels/contract.ts';
+import type { Arena, EngineKernels } from '../../core/kernels/contract.ts';
 import { JsInterner } from '../../core/kernels/js/interner.ts';
 import { RowCopier } from '../../core/kernels/js/row-copier.ts';
 import { HEADER, TABLE } from '../../core/kernels/layout.ts';
@@ -7,7 +7,6 @@ import type { MemberInfo } from '../../core/protocol/base/types.ts';
 import { bytesOf } from '../../core/util/bytes.ts';
 import type { MemberRow } from './member-row.ts';
 import { RowCache } from './row-cache.ts';
-import { arenasOf, type SharedArenas } from './shared-arenas.ts';
 
 /**
  * After this many attempts at a consistent read, a reader uses its previous snapshot. Most attempts are cheap: they
@@ -23,6 +22,29 @@ const WASTED_ROWS_MAX = 300_000;
 const PAUSES_MAX = 1000;
 const PAUSE_MS = 1;
 const SEQ = HEADER.seq / 4;
+
+/** The memory arenas needed to read the member table. The engine's thread replaces them when one has grown. */
+export interface SharedArenas {
+  readonly table: Arena;
+  readonly names: Arena;
+  readonly profiles: Arena;
+  /** Offsets of the sections in the arena of the table. */
+  readonly rowsOffset: number;
+  readonly orderOffset: number;
+  /** The table's HEADER.arenaEpoch when this object was made. If the epoch has changed, these arenas are stale. */
+  readonly home: number;
+}
+
+export function arenasOf({ table, names, profiles }: EngineKernels): SharedArenas {
+  return {
+    table: table.arena,
+    names: names.arena,
+    profiles: profiles.arena,
+    rowsOffset: table.rowsOffset,
+    orderOffset: table.orderOffset,
+    home: table.u32[HEADER.arenaEpoch / 4] as number,
+  };
+}
 
 /**
  * Reads the member table of an engine, which may run on another thread. It sends no messages and does not

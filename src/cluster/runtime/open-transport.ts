@@ -1,19 +1,24 @@
+import { createSocket } from 'node:dgram';
 import { connect } from 'node:net';
+import type { LeaseOffload } from '../../core/transport/lease-offload.ts';
 import { nativeUdp } from '../../core/transport/native.ts';
 import { NetTransport } from '../../core/transport/net-transport.ts';
-import type { Transport, TransportHandlers } from '../../core/transport/transport.ts';
-import type { Address } from '../../core/util/address.ts';
+import { TcpEndpoint } from '../../core/transport/tcp.ts';
+import type { StreamConnection, Transport, TransportHandlers, TransportStats } from '../../core/transport/transport.ts';
+import { type Address, formatAddress, isLoopback, parseIp, plainIp, socketHost } from '../../core/util/address.ts';
+import { resultWithin } from '../../core/util/deadline.ts';
 import { invalidConfig } from '../../core/util/error-helpers.ts';
 import { HearsayError } from '../../core/util/errors.ts';
+import { systemClock } from '../bridge/system-clock.ts';
 import { bindCandidates, hasLocalSeeds, hasOnlyV6 } from '../input/advertise.ts';
 import { streamTimeoutMs } from '../input/engine-options.ts';
+import { expandSeeds, findSeeds, resolveSeed } from '../input/find-seeds.ts';
 import { loopbackFor, needsKey } from '../input/loopback-only.ts';
-import { ANY_HOST, type HostPort, resolveHost } from '../input/resolve.ts';
+import { ANY_HOST, DEFAULT_PORT, type HostPort, resolveHost } from '../input/resolve.ts';
 import type { RuntimeHooks, RuntimeSettings } from '../options.ts';
+import type { SeedLookup } from '../seeds/lookup.ts';
 import { isSource } from '../seeds/prefixes.ts';
-import { knowsOtherMachines } from './local-seeds.ts';
-import { LoopbackTransport } from './loopback-transport.ts';
-import { routeToSeeds } from './route.ts';
+import { readMemberList } from './member-list.ts';
 
 export interface OpenTransport {
   readonly transport: Transport;
@@ -21,6 +26,146 @@ export interface OpenTransport {
   readonly bound: Address;
   /** Our source address on the route to the seeds; undefined if it was not looked up or could not be found. */
   readonly routed?: Uint8Array | undefined;
+}
+
+/** Time limit for the answer of a node on this machine, ms. */
+const ANSWER_MS = 1000;
+
+/**
+ * How long start() waits for the host names of the seeds to resolve, ms. After that, it chooses the node's address
+ * without those seeds.
+ */
+const RESOLVE_MS = 3000;
+
+/** Maximum number of addresses that are tried per seed source. Each try opens a socket. */
+const TRIED_MAX = 8;
+
+/** The result of looking up the route to the seeds in the operating system's routing table. */
+interface Route {
+  /** Our source address on that route; undefined when no seed on another machine has a route. */
+  readonly ip: Uint8Array | undefined;
+  /** True when the chosen seed can be reached only over IPv6. */
+  readonly needsV6: boolean;
+}
+
+const NO_ROUTE: Route = { ip: undefined, needsV6: false };
+
+/**
+ * Finds the address from which this machine sends to its seeds. All seeds are tried concurrently, and the first route
+ * that is found wins. For each seed, IPv4 is tried before IPv6. Without `mayUseV6`, only IPv4 is tried.
+ */
+async function routeToSeeds(seeds: readonly string[], mayUseV6: boolean, lookUp?: SeedLookup): Promise<Route> {
+  if (seeds.length === 0) return NO_ROUTE;
+  let local = NO_ROUTE;
+  const routeTo = async (seed: string): Promise<Route> => {
+    const ips = (await resolveSeed(seed)).map(({ ip }) => plainIp(ip));
+    for (const length of mayUseV6 ? [4, 16] : [4]) {
+      const to = ips.find((ip) => ip.length === length);
+      const ip = to && (await sourceFor(to));
+      if (ip === undefined) continue;
+      if (!isLoopback(ip)) return { ip, needsV6: length === 16 };
+      // This seed is on loopback. Other machines cannot use our source address for it, so keep only its IP version.
+      local = { ip: undefined, needsV6: length === 16 };
+      break;
+    }
+    throw new Error(`no route to ${seed}`);
+  };
+  const routeToAny = async (seed: string) =>
+    Promise.any((await expandSeeds([seed], lookUp)).seeds.slice(0, TRIED_MAX).map(routeTo));
+  const first = Promise.any(seeds.map(routeToAny)).catch(() => undefined);
+  return (await resultWithin(systemClock(false, false), RESOLVE_MS, first, undefined)) ?? local;
+}
+
+/**
+ * The source address of packets to an IP; undefined without a route. Connecting a UDP socket sends nothing.
+ */
+function sourceFor(to: Uint8Array): Promise<Uint8Array | undefined> {
+  return new Promise((resolve) => {
+    const socket = createSocket(to.length === 4 ? 'udp4' : 'udp6');
+    const end = (error?: Error): void => {
+      resolve(error ? undefined : parseIp(socket.address().address));
+      socket.close();
+    };
+    socket.once('error', end);
+    socket.connect(DEFAULT_PORT, socketHost(to), end);
+  });
+}
+
+/**
+ * Keeps the transport of a member without a key on loopback. Heartbeats and leases that the addon sends do not pass
+ * through here. They go only to members, and the engine admits none with another address.
+ */
+class LoopbackTransport implements Transport {
+  readonly #inner: Transport & Partial<NetTransport>;
+  #handlers: TransportHandlers | undefined;
+
+  constructor(inner: Transport) {
+    this.#inner = inner;
+  }
+
+  get stats(): TransportStats {
+    return this.#inner.stats;
+  }
+
+  get leaseOffload(): LeaseOffload | undefined {
+    return this.#inner.leaseOffload;
+  }
+
+  async start(handlers: TransportHandlers): Promise<Address> {
+    this.#handlers = handlers;
+    const bound = await this.#inner.start(handlers);
+    if (isLoopback(bound.ip)) return bound;
+    // Closing begins in this turn, because the handlers have no engine yet.
+    await this.#inner.close();
+    throw invalidConfig(needsKey(`transport: it listens on ${formatAddress(bound)}`));
+  }
+
+  send(to: Address, bytes: Uint8Array): void {
+    if (isLoopback(to.ip)) this.#inner.send(to, bytes);
+    else this.#handlers?.fault?.(refusal(to));
+  }
+
+  connect(to: Address, timeoutMs: number): Promise<StreamConnection> {
+    return isLoopback(to.ip) ? this.#inner.connect(to, timeoutMs) : Promise.reject(refusal(to));
+  }
+
+  keepHeartbeats(...args: Parameters<NetTransport['keepHeartbeats']>): void {
+    this.#inner.keepHeartbeats?.(...args);
+  }
+
+  flush(): void {
+    this.#inner.flush();
+  }
+
+  close(): Promise<void> {
+    return this.#inner.close();
+  }
+}
+
+function refusal(to: Address): HearsayError {
+  return new HearsayError('ERR_STREAM_FAILED', needsKey(`${formatAddress(to)} is not a loopback address`));
+}
+
+/**
+ * Asks the seeds on this machine whether their cluster has members with non-loopback addresses, as a cluster of Serf
+ * agents does. If so, this node needs a non-loopback address too. It must find that out before it announces itself.
+ * Returns false when no seed answers.
+ */
+export async function knowsOtherMachines(settings: RuntimeSettings): Promise<boolean> {
+  const { others, neighbours } = await findSeeds(settings.seeds, () => false);
+  const endpoint = new TcpEndpoint({ stream: (connection) => connection.destroy() });
+  const ask = async (address: Address): Promise<boolean> => {
+    try {
+      const members = await readMemberList(endpoint, address, settings, ANSWER_MS);
+      return members.some((member) => !isLoopback(member.address.ip));
+    } catch {
+      // Nobody answers at this address. If the address is a seed, the join will report that later.
+      return false;
+    }
+  };
+  const answers = await Promise.all([...others, ...neighbours].map(ask));
+  await endpoint.close();
+  return answers.includes(true);
 }
 
 /**

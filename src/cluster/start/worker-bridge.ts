@@ -1,12 +1,17 @@
 import { MessageChannel, type MessagePort, receiveMessageOnPort, Worker } from 'node:worker_threads';
-import type { LinkCommand } from '../../core/calls/link-port.ts';
-import type { HandedLinks } from '../../core/driver/links/handed-links.ts';
+import type { LinkCommand, LinkEvent } from '../../core/calls/link-port.ts';
+import { HandedLinks } from '../../core/driver/links/handed-links.ts';
+import { loadNative } from '../../core/kernels/native.ts';
 import { realPathOf, workerFileProblem } from '../../core/pool/worker-file.ts';
 import type { GossipEvent, MemberInfo } from '../../core/protocol/base/types.ts';
 import { HandedSocket } from '../../core/transport/handed-socket.ts';
+import type { Cipher } from '../../core/util/cipher.ts';
 import { whenAborted, within } from '../../core/util/deadline.ts';
 import { type ErrorCode, HearsayError } from '../../core/util/errors.ts';
 import { workerOptions } from '../../core/util/node-options.ts';
+import { nodeCipher, systemNonces } from '../../core/wire/crypto.ts';
+import { Keyring } from '../../core/wire/keyring.ts';
+import type { LinkKeys } from '../../core/wire/link.ts';
 import type { MapCommand } from '../../features/layers/maps.ts';
 import { stopped } from '../bridge/abort.ts';
 import type {
@@ -26,12 +31,10 @@ import { type MapArrivals, packSends, unpackArrivals } from '../bridge/map-packe
 import { type LaneReceipts, RECEIPTS_BYTES, receiptsByLane } from '../bridge/receipts.ts';
 import { SHARED_RUNS_BYTES, SharedRuns } from '../bridge/shared-runs.ts';
 import { answerStallWatch, STALL_WATCH_BYTES } from '../bridge/stall-watch.ts';
-import { systemClock } from '../bridge/system-clock.ts';
+import { systemClock, wallUs } from '../bridge/system-clock.ts';
 import { RowCache } from '../members/row-cache.ts';
-import type { SharedArenas } from '../members/shared-arenas.ts';
-import { SharedTableReader } from '../members/shared-table.ts';
+import { type SharedArenas, SharedTableReader } from '../members/shared-table.ts';
 import type { RuntimeHooks, RuntimeSettings } from '../options.ts';
-import { programLinks } from './program-links.ts';
 
 /**
  * A buffer of at least this many bytes is transferred to the other thread, which at that size is cheaper than a copy.
@@ -311,4 +314,25 @@ function expand(received: readonly RuntimeEvent[], rows: RowCache): GossipEvent[
 
 function revive(error: WireError): Error {
   return new HearsayError((error.code ?? 'ERR_WORKER_FAILED') as ErrorCode, error.message);
+}
+
+/** The links that an engine's worker thread hands to the program's thread. */
+function programLinks(
+  isStalled: (member: string) => boolean,
+  toEngine: (commands: readonly LinkCommand[]) => void,
+  toCalls: (events: readonly LinkEvent[]) => void,
+): HandedLinks {
+  return new HandedLinks({ clock: systemClock(true), keys: threadKeys, isStalled, toEngine, toCalls });
+}
+
+function threadKeys(): LinkKeys {
+  // Without the addon, fall back to Node's cipher. In a bundled application, this thread may not find the addon even
+  // though the worker thread does.
+  const AesGcm = loadNative().addon?.['AesGcm'] as (new (key: Uint8Array) => Cipher) | undefined;
+  return {
+    keyring: new Keyring().useCiphers(AesGcm ? (key) => new AesGcm(key) : nodeCipher),
+    verifyIncoming: true,
+    verifyOutgoing: true,
+    nonces: systemNonces(wallUs),
+  };
 }

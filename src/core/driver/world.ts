@@ -1,9 +1,10 @@
+import type { PacketCodec } from '../kernels/contract.ts';
 import type { GossipEvent } from '../protocol/base/types.ts';
 import type { LeaseOffload } from '../transport/lease-offload.ts';
 import type { StreamConnection } from '../transport/stream-connection.ts';
 import type { Address } from '../util/address.ts';
 import type { Clock } from '../util/clock.ts';
-import type { OpenJob, OpenOutcome, PackJob } from '../wire/stream-job.ts';
+import { type Coders, type OpenJob, type OpenOutcome, open, type PackJob, pack } from '../wire/stream-job.ts';
 
 /**
  * Decodes (`open`) and compresses messages that are too large to handle in one turn of the engine's thread. `done` is
@@ -37,4 +38,16 @@ export interface NodeWorld extends Pick<Clock, 'now' | 'soon' | 'after'> {
   wakeAt(dueMs: number): void;
   /** Called at the end of each turn of the engine, after the driver has carried out all of the engine's requests. */
   onTurnEnd(): void;
+}
+
+/** Runs the jobs on this thread. Use it in a process that has so many nodes that a worker pool would not help. */
+export function localJobs(clock: Pick<Clock, 'soon'>, codec: PacketCodec): StreamJobs {
+  const coders: Coders = {
+    compress: (source, out) => codec.compress(source, out),
+    decompress: (source, out) => codec.decompress(source, out),
+  };
+  return {
+    open: (job, done) => clock.soon(() => done(open(job, coders))),
+    pack: (job, done) => clock.soon(() => done(pack(job, coders))),
+  };
 }

@@ -1,5 +1,4 @@
-import type { Address } from '../util/address.ts';
-import { formatIp, parseIp, plainIp, socketHost } from '../util/address.ts';
+import { type Address, formatIp, parseIp, plainIp, socketHost } from '../util/address.ts';
 
 /** Maximum number of addresses per cache. A full cache starts again empty, so memory is limited whoever sends to us. */
 const CACHE_ENTRIES_MAX = 16384;

@@ -1,7 +1,6 @@
 import type { MemberTable } from '../kernels/contract.ts';
 import { lend } from '../kernels/native.ts';
-import type { Address } from '../util/address.ts';
-import { formatAddress } from '../util/address.ts';
+import { type Address, formatAddress } from '../util/address.ts';
 import { peerAddresses, v4Word } from './address-cache.ts';
 import type { Heartbeats } from './heartbeat-timer.ts';
 import type { LeaseOffload } from './lease-offload.ts';

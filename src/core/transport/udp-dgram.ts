@@ -1,6 +1,5 @@
 import { createSocket, type RemoteInfo, type Socket } from 'node:dgram';
-import type { Address } from '../util/address.ts';
-import { formatAddress, formatIp, plainIp } from '../util/address.ts';
+import { type Address, formatAddress, formatIp, plainIp } from '../util/address.ts';
 import { type HostCache, peerAddresses, peerHosts } from './address-cache.ts';
 import {
   BROKEN_CODES,

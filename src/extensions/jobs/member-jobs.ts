@@ -1,6 +1,5 @@
 import type { Cluster, JobStats } from '../../index.ts';
-import type { Shared } from './channel.ts';
-import { Directory } from './directory.ts';
+import { Directory, type Shared } from './channel.ts';
 import { Endpoint } from './endpoint.ts';
 import { HeldPolls } from './held-polls.ts';
 import { Timers } from './timers.ts';

@@ -1,10 +1,9 @@
 import { type BackoffPolicy, backoffMs } from '../../core/util/backoff.ts';
 import { textOfThrown } from '../../core/util/thrown-value.ts';
 import { remoteError } from '../../features/shards/remote-error.ts';
-import { afterPromises } from './batched.ts';
-import { ASK_MS, type Channel, hasEnded } from './channel.ts';
-import { isOfferOf } from './directory.ts';
+import { ASK_MS, type Channel, hasEnded, isOfferOf } from './channel.ts';
 import type { Job, JobQueue } from './job-queue.ts';
+import { afterPromises } from './timers.ts';
 import {
   BATCH_BYTES,
   BATCH_MAX,

@@ -1,7 +1,7 @@
-import { batched } from './batched.ts';
 import { Greeter } from './greeter.ts';
 import type { Job } from './job-queue.ts';
 import { type Loss, type PoolPort, RemoteWorker, type SenderPort } from './remote-worker.ts';
+import { batched } from './timers.ts';
 import { AWAY_MS, type LateReport, SOLO } from './wire.ts';
 
 /** While a job waits, one more worker is asked for a slot in each such time, in doubling steps, ms. */

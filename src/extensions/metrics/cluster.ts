@@ -1,13 +1,40 @@
 import type { ZoneInfo } from '../../cluster/api/operations/zones.ts';
+import type { TopicStats } from '../../cluster/api/topics/topic-counters.ts';
 import type { ClusterStats } from '../../cluster/bridge/stats.ts';
 import { ROUND_TRIP_BOUNDS_MS } from '../../core/protocol/base/stats.ts';
 import { VERSION } from '../../core/util/version.ts';
-import { jobMetrics } from './jobs.ts';
-import { mapMetrics } from './maps.ts';
-import { counter, gauge, histogram, latencies } from './metric.ts';
-import { programMetrics } from './programs.ts';
+import { WARNING_CODES } from '../../core/util/warning-codes.ts';
+import { counter, gauge, histogram, latencies, type Metric, zerosFor } from './metric.ts';
 import { shardMetrics } from './shards.ts';
-import type { Metric } from './text.ts';
+
+type MapUsage = NonNullable<ClusterStats['maps']>[number];
+
+/**
+ * Maximum number of maps that get their own metric series. The limit exists because a program may open one map per
+ * tenant. When there are more maps, the fullest ones are reported.
+ */
+export const MAPS_MAX = 256;
+
+function mapMetrics(all: readonly MapUsage[]): Metric[] {
+  const fullnessOf = ({ used }: MapUsage): number => Math.max(...Object.values(used));
+  const maps = all.toSorted((a, b) => fullnessOf(b) - fullnessOf(a)).slice(0, MAPS_MAX);
+  const byMap = (field: 'values' | 'tombstones' | 'bytes' | 'refused') =>
+    ['map', Object.fromEntries(maps.map((map) => [map.name, map[field]]))] as const;
+  return [
+    gauge('hearsay_map_values', 'Values in this replica of a map.', byMap('values')),
+    gauge('hearsay_map_tombstones', 'Tombstones and expired values that wait to be collected.', byMap('tombstones')),
+    gauge('hearsay_map_bytes', 'Bytes of all records of a map, tombstones included.', byMap('bytes')),
+    {
+      name: 'hearsay_map_limit_ratio',
+      type: 'gauge',
+      help: 'The share of a limit that a map uses. At 1, this node can add no value.',
+      samples: maps.flatMap(({ name, used }) =>
+        Object.entries(used).map(([limit, value]) => ({ labels: { map: name, limit }, value })),
+      ),
+    },
+    counter('hearsay_map_refused_total', 'Records of other members that this replica has refused.', byMap('refused')),
+  ];
+}
 
 /**
  * The metrics of a node, from its statistics. No metric has members' names as labels: with 10,000 members that would be
@@ -184,5 +211,47 @@ export function zoneMetrics(zones: readonly ZoneInfo[]): Metric[] {
       'How long ago our zone and another one last had the same list of members; 0 while they have.',
       ['zone', valuesOf(({ lagMs }) => lagMs && lagMs / 1000)],
     ),
+  ];
+}
+
+/** The metrics of jobs. Each job is counted by one member, so sums over members are right. */
+function jobMetrics({ jobs = [] }: Pick<ClusterStats, 'jobs'>): Metric[] {
+  const byName = (field: Exclude<keyof (typeof jobs)[number], 'name'>, divisor = 1) =>
+    ['name', Object.fromEntries(jobs.map((stats) => [stats.name, stats[field] / divisor]))] as const;
+  return [
+    gauge('hearsay_jobs_waiting', 'Jobs of this sender that wait for a slot.', byName('waiting')),
+    gauge('hearsay_jobs_oldest_waiting_seconds', 'How long the oldest has waited.', byName('oldestWaitingMs', 1000)),
+    gauge('hearsay_jobs_running', 'Jobs that this worker runs.', byName('running')),
+    gauge('hearsay_jobs_slots', 'Jobs that this worker can run at once.', byName('slots')),
+    counter('hearsay_jobs_finished_total', 'Jobs of this sender that have resolved.', byName('finished')),
+    counter('hearsay_jobs_failed_total', 'Accepted jobs of this sender that were rejected.', byName('failed')),
+    counter('hearsay_jobs_repeated_total', "Attempts of this sender's jobs after their first.", byName('repeated')),
+  ];
+}
+
+/** The metrics of topics and warnings. The totals have names of their own, so that a sum over `topic` is right. */
+function programMetrics({
+  topics = [],
+  notJson = 0,
+  warnings = [],
+}: Pick<ClusterStats, 'topics' | 'notJson' | 'warnings'>): Metric[] {
+  const [all, ...busiest] = topics;
+  const byTopic = (field: Exclude<keyof TopicStats, 'topic'>) =>
+    ['topic', Object.fromEntries(busiest.map((stats) => [stats.topic, stats[field]]))] as const;
+  return [
+    counter('hearsay_topic_sent_total', 'Messages sent, for the 50 busiest topics.', byTopic('sent')),
+    counter('hearsay_topic_received_total', 'Messages received, for the 50 busiest topics.', byTopic('received')),
+    counter('hearsay_topic_gaps_total', 'Gaps in the messages, for the 50 busiest topics.', byTopic('gaps')),
+    gauge('hearsay_topic_subscribers', 'Subscriptions, for the 50 busiest topics.', byTopic('subscribers')),
+    counter('hearsay_all_topics_messages_total', 'Messages of all topics.', [
+      'direction',
+      { sent: all?.sent ?? 0, received: all?.received ?? 0 },
+    ]),
+    counter('hearsay_all_topics_gaps_total', 'Gaps in the messages of all topics.', all?.gaps ?? 0),
+    counter('hearsay_not_json_total', 'Messages that subscribeJson() has skipped.', notJson),
+    counter('hearsay_warnings_total', 'Warnings that this node has given.', [
+      'code',
+      { ...zerosFor(WARNING_CODES), ...Object.fromEntries(warnings.map(({ code, count }) => [code, count])) },
+    ]),
   ];
 }

@@ -1,7 +1,7 @@
 /** hearsay/prometheus: the metrics of a node, for programs that already serve a `/metrics` endpoint. */
 import type { Cluster } from '../../cluster/cluster.ts';
 import { clusterMetrics } from './cluster.ts';
-import { metricsToText, TEXT_TYPE } from './text.ts';
+import { metricsToText, TEXT_TYPE } from './metric.ts';
 
 /** The `content-type` to send metricsText() with. */
 export const contentType: string = TEXT_TYPE;

@@ -1,7 +1,6 @@
 import type { ClusterStats } from '../../cluster/bridge/stats.ts';
 import type { ErrorCode } from '../../core/util/errors.ts';
-import { counter, gauge, latencies, zerosFor } from './metric.ts';
-import type { Metric } from './text.ts';
+import { counter, gauge, latencies, type Metric, zerosFor } from './metric.ts';
 
 type ShardStats = NonNullable<ClusterStats['shards']>[number];
 

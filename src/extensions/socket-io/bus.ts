@@ -2,8 +2,6 @@ import { MessageType } from 'socket.io-adapter';
 import { Throttle } from '../../core/util/rate-limit.ts';
 import type { Cluster, Logger, Member, TopicMessage } from '../../index.ts';
 import { type Batch, type Entry, type Envelope, encodeBatch, entryOf, parseBatch } from './batch.ts';
-import { BATCH_MS, EntryBatcher } from './batcher.ts';
-import { Heartbeats, type Sweepable } from './heartbeats.ts';
 import { Servers } from './servers.ts';
 
 /** Each kind of problem is reported at most once in this time, with a count, ms. */
@@ -24,6 +22,107 @@ export interface BusOptions {
   readonly topic: string;
   readonly via: 'broadcast' | 'publish';
   readonly logger: Pick<Logger, 'warn'> | undefined;
+}
+
+/** Shortest time between two broadcast batches that are not full, ms. It is the most that batching delays an event. */
+const BATCH_MS = 10;
+/** A batch is sent when it reaches this size, bytes. Above 64 KiB a broadcast takes a slower path. */
+const BATCH_BYTES = 62 * 1024;
+/**
+ * The JSON overhead of one entry in a batch, bytes: brackets, commas, and the `null` that replaces `Entry.head` when it
+ * equals that of the previous entry.
+ */
+const FRAMING_BYTES = 8;
+
+const SWEEP_MS = 1000;
+/** Every fifth sweep sends the heartbeats. */
+const SWEEPS_PER_BEAT = 5;
+
+/** A namespace, as far as it has periodic work. */
+interface Sweepable {
+  /** Forgets the servers that have fallen silent, and sends a heartbeat if needed. Returns false once it is idle. */
+  sweep(nowMs: number, isBeat: boolean): boolean;
+}
+
+/**
+ * The one timer of a Socket.IO server. A single heartbeat keeps the server counted in all namespaces (see Servers), so
+ * only those that have lately heard another server have periodic work. The timer does not keep the process alive.
+ */
+export class Heartbeats {
+  readonly #awake = new Set<Sweepable>();
+  readonly #timer: NodeJS.Timeout;
+
+  constructor(beat: () => void) {
+    let sweeps = 0;
+    this.#timer = setInterval(() => {
+      const isBeat = ++sweeps % SWEEPS_PER_BEAT === 0;
+      const nowMs = performance.now();
+      if (isBeat) beat();
+      for (const namespace of this.#awake) if (!namespace.sweep(nowMs, isBeat)) this.#awake.delete(namespace);
+    }, SWEEP_MS).unref();
+  }
+
+  get isIdle(): boolean {
+    return this.#awake.size === 0;
+  }
+
+  wake(namespace: Sweepable): void {
+    this.#awake.add(namespace);
+  }
+
+  forget(namespace: Sweepable): void {
+    this.#awake.delete(namespace);
+  }
+
+  stop(): void {
+    clearInterval(this.#timer);
+  }
+}
+
+/**
+ * Collects messages for one destination into batches. The first message after an idle period is sent in the same turn
+ * of the event loop.
+ */
+class EntryBatcher {
+  readonly #pauseMs: number;
+  readonly #send: (entries: readonly Entry[]) => void;
+  readonly #onIdle: () => void;
+  #entries: Entry[] = [];
+  #bytes = 0;
+  #isBusy = false;
+
+  /** With a `pauseMs` of 0, a batch has the messages of one turn. */
+  constructor(pauseMs: number, send: (entries: readonly Entry[]) => void, onIdle: () => void = () => {}) {
+    this.#pauseMs = pauseMs;
+    this.#send = send;
+    this.#onIdle = onIdle;
+  }
+
+  add(entry: Entry): void {
+    const headBytes = (): number => (entry.head === this.#entries.at(-1)?.head ? 0 : entry.head.length);
+    if (this.#bytes + headBytes() + entry.bytes + FRAMING_BYTES > BATCH_BYTES) this.flush();
+    this.#bytes += headBytes() + entry.bytes + FRAMING_BYTES;
+    this.#entries.push(entry);
+    if (this.#isBusy) return;
+    this.#isBusy = true;
+    // queueMicrotask() would create an AsyncResource for each batch.
+    void Promise.resolve().then(() => this.#tick());
+  }
+
+  flush(): void {
+    const entries = this.#entries;
+    if (entries.length === 0) return;
+    this.#entries = [];
+    this.#bytes = 0;
+    this.#send(entries);
+  }
+
+  #tick(): void {
+    this.#isBusy = this.#entries.length > 0 && this.#pauseMs > 0;
+    this.flush();
+    if (this.#isBusy) setTimeout(() => this.#tick(), this.#pauseMs);
+    else this.#onIdle();
+  }
 }
 
 /** Carries the messages of all namespaces of one Socket.IO server over a topic. */

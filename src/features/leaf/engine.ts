@@ -3,7 +3,7 @@ import { ByteReader } from '../../core/util/byte-reader.ts';
 import { bytesOf } from '../../core/util/bytes.ts';
 import { RecentIds } from '../../core/util/recent-ids.ts';
 import type { PacketEnvelope } from '../../core/wire/packet.ts';
-import { idOf } from '../layers/broadcast/id.ts';
+import { idOf } from '../layers/broadcast/message.ts';
 import {
   encodeFrame,
   FRAME,

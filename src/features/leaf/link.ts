@@ -1,5 +1,5 @@
 import type { Address } from '../../core/util/address.ts';
-import { ID_BYTES } from '../layers/broadcast/id.ts';
+import { ID_BYTES } from '../layers/broadcast/message.ts';
 import { LeafChannel } from '../layers/leaves/channel.ts';
 import {
   encodeLeafMessage,

@@ -1,8 +1,7 @@
 import { within } from '../../core/util/deadline.ts';
 import { HearsayError } from '../../core/util/errors.ts';
 import { SharedBudget } from '../../core/util/shared-budget.ts';
-import { Confirmations, type OnWait } from './confirmations.ts';
-import { Flushes } from './flushes.ts';
+import { Confirmations, Flushes, type OnWait } from './confirmations.ts';
 import type { GapNotices } from './notices.ts';
 import { LocalOutlet, type Outlet } from './outlet.ts';
 import type { TopicsPort } from './port.ts';

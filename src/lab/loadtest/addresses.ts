@@ -1,6 +1,8 @@
 import type { Interner } from '../../core/kernels/contract.ts';
 import { stringLength, stringOffset } from '../../core/protocol/table/interned.ts';
 import type { Address } from '../../core/util/address.ts';
+import { encodeTags } from '../../core/wire/tags.ts';
+import { zoneTags } from '../../core/wire/zone.ts';
 
 /**
  * Node i has the IP address 127.64.0.1 + i, and the port of its thread. On Linux all of 127.0.0.0/8 is loopback. For
@@ -55,4 +57,18 @@ export function indexOfInterned(names: Interner, id: number): number {
   for (let at = start + 1, end = start + stringLength(names, id); at < end; at++)
     index = 10 * index + (names.u8[at] as number) - ZERO;
   return index;
+}
+
+/** Nodes are assigned to zones round-robin. With 0 zones no node has one. */
+export function zoneOfNode(index: number, zones: number): string | undefined {
+  return zones === 0 ? undefined : `z${index % zones}`;
+}
+
+/**
+ * Returns the metadata of a node: its zone and a start time of 0. The start time normally selects a zone's relays,
+ * which are its oldest members. Here it is the same for all nodes, so the relays are selected by name.
+ */
+export function metaOfNode(index: number, zones: number): Uint8Array | undefined {
+  const zone = zoneOfNode(index, zones);
+  return zone === undefined ? undefined : encodeTags(zoneTags(zone, 0));
 }

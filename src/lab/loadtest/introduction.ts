@@ -3,8 +3,7 @@ import type { GossipEngine } from '../../core/protocol/engine.ts';
 import { bytesOf } from '../../core/util/bytes.ts';
 import { EXT } from '../../core/wire/constants.ts';
 import { encodeNodeState, encodePushPullHeader } from '../../core/wire/messages.ts';
-import { addressOf, nameOf } from './addresses.ts';
-import { metaOfNode } from './zones.ts';
+import { addressOf, metaOfNode, nameOf } from './addresses.ts';
 
 /** Maximum number of bytes of one node state. */
 const STATE_BYTES = 192;

@@ -1,7 +1,7 @@
 import { monitorEventLoopDelay, performance } from 'node:perf_hooks';
 import { FailedMembers } from '../../core/driver/failed-members.ts';
-import { localJobs } from '../../core/driver/local-jobs.ts';
 import { NodeDriver } from '../../core/driver/node-driver.ts';
+import { localJobs } from '../../core/driver/world.ts';
 import { preloadMembersLike } from '../../core/kernels/arenas/preload-members.ts';
 import { type Backend, chooseBackend } from '../../core/kernels/backend.ts';
 import type { EngineKernels } from '../../core/kernels/contract.ts';
@@ -22,7 +22,7 @@ import { systemNonces } from '../../core/wire/crypto.ts';
 import { Keyring } from '../../core/wire/keyring.ts';
 import { broadcast } from '../../features/layers/broadcast/index.ts';
 import { zones as zoneLayer } from '../../features/layers/zones/index.ts';
-import { addressOf, FIRST_IP, indexOf, nameOf } from './addresses.ts';
+import { addressOf, FIRST_IP, indexOf, metaOfNode, nameOf, zoneOfNode } from './addresses.ts';
 import { Broadcasts, timedMessage } from './broadcasts.ts';
 import { suspectFalsely } from './false-suspicion.ts';
 import { Faults } from './faults.ts';
@@ -36,7 +36,6 @@ import { ThreadProgress } from './thread-progress.ts';
 import { PASS_PACKETS, ThreadSockets } from './thread-sockets.ts';
 import type { Fault, Sample, ThreadInput } from './types.ts';
 import { noteView, viewSizes } from './view.ts';
-import { metaOfNode, zoneOfNode } from './zones.ts';
 
 /**
  * Runs one thread's share of the nodes of a load test. Each node uses the production engine and driver, and all share a

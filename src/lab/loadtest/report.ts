@@ -1,6 +1,5 @@
 import type { ProfileName } from '../../core/protocol/base/config.ts';
-import type { BroadcastCounts, PartitionTimes } from './types.ts';
-import { LATENCY_BUCKETS, type Sample } from './types.ts';
+import { type BroadcastCounts, LATENCY_BUCKETS, type PartitionTimes, type Sample } from './types.ts';
 
 export interface Quantiles {
   readonly p50: number;
@@ -291,4 +290,28 @@ function spreadOf(values: readonly number[]): Spread {
     p99: sorted[Math.min(sorted.length - 1, Math.floor(0.99 * sorted.length))] ?? 0,
     max: sorted.at(-1) ?? 0,
   };
+}
+
+/** Lists how the nodes of a load test on real sockets differ from a real Cluster. See docs/internals/loadtest.md. */
+export function differencesOf(
+  run: Pick<LoadTestReport, 'packets' | 'start'>,
+  wasRehearsed: boolean,
+  hasZones = false,
+): string[] {
+  const isBatched = run.packets === 'batched';
+  return [
+    'threads: nodes share them, with codec, names and TCP listener; there is no application thread',
+    isBatched && 'sockets: one UDP socket per thread',
+    'layers: only broadcast',
+    hasZones && 'zones: their layer runs too, and the links between them have no latency',
+    'crashes: no connection shows the end of a process, so every failure is silent',
+    'pauses: not announced',
+    'rejoining: failed members are sought once per interval, not sooner after a failure, and a return is not announced',
+    'scheduling: timers that other nodes wait for run first; timers wait while any socket has older packets',
+    process.platform === 'linux' && 'V8: on an idle machine, the command gives its helper threads the lowest priority',
+    'compression: off',
+    'digests: all nodes start with the same hash key',
+    run.start === 'acquainted' && 'start: all nodes know each other without a join',
+    wasRehearsed && 'warm-up: the JIT compiler has seen a rehearsal',
+  ].filter((line) => line !== false);
 }

@@ -8,10 +8,9 @@ import type { EngineConfig, ProfileName } from '../../core/protocol/base/config.
 import { invalidArgument } from '../../core/util/error-helpers.ts';
 import { workerOptions } from '../../core/util/node-options.ts';
 import { Prng } from '../../core/util/prng.ts';
-import { differencesOf } from './differences.ts';
 import { KilledNodes } from './killed-nodes.ts';
 import { hasOneLoopbackAddress } from './loopback.ts';
-import { LATE_MS_MAX, type LoadTestReport, processFacts, reportOf, viewOf } from './report.ts';
+import { differencesOf, LATE_MS_MAX, type LoadTestReport, processFacts, reportOf, viewOf } from './report.ts';
 import { JOIN_MS, SCENARIOS, type Scenario, type Stage } from './scenarios.ts';
 import { progressMemory } from './thread-progress.ts';
 import type { Fault, FromThread, PartitionTimes, Sample, ThreadInput, ToThread } from './types.ts';

@@ -1,6 +1,5 @@
 import { SETTLE_MS } from '../../core/protocol/fast/ring-repair.ts';
 import type { Address } from '../../core/util/address.ts';
-import { Lateness } from './lateness.ts';
 import { type LoadNode, NEVER_MS } from './load-node.ts';
 import { Wheel } from './wheel.ts';
 
@@ -15,6 +14,29 @@ const LEADER_TURNS = 12;
  * that is overdue by at least this much, ms.
  */
 const WAIT_MS_MAX = 1000;
+
+/** How late the timers of the engines fired, ms. */
+class Lateness {
+  #sum = 0;
+  #count = 0;
+  #max = 0;
+
+  add(ms: number): void {
+    this.#sum += ms;
+    this.#count++;
+    this.#max = Math.max(this.#max, ms);
+  }
+
+  reset(): void {
+    this.#sum = 0;
+    this.#count = 0;
+    this.#max = 0;
+  }
+
+  get summary(): { readonly mean: number; readonly max: number } {
+    return { mean: this.#sum / Math.max(1, this.#count), max: this.#max };
+  }
+}
 
 /**
  * Decides which node of a thread runs next, as an operating system does for processes. The order matters only

@@ -3,7 +3,7 @@ import { Prng } from '../../core/util/prng.ts';
 import { lossAt, partition } from '../sim/network/network.ts';
 import type { SimNode } from '../sim/node/sim-node.ts';
 import { Simulation } from '../sim/simulation.ts';
-import { indexOfName, nameOf } from './addresses.ts';
+import { indexOfName, nameOf, zoneOfNode } from './addresses.ts';
 import { Broadcasts, timedMessage } from './broadcasts.ts';
 import { suspectFalsely } from './false-suspicion.ts';
 import { Faults } from './faults.ts';
@@ -14,7 +14,6 @@ import { JOIN_MS, type Stage } from './scenarios.ts';
 import { Tally } from './tally.ts';
 import type { Fault, PartitionTimes, Sample } from './types.ts';
 import { haveOneDigest, viewOfTable, viewSizes } from './view.ts';
-import { zoneOfNode } from './zones.ts';
 
 /**
  * Virtual time advances in steps of this length, ms. A scenario that waits for a condition tests it after each step, so

@@ -3,13 +3,10 @@
 export { coordinates } from '../../features/layers/coordinates/coordinates.ts';
 export { BoundsChecker } from './checkers/bounds.ts';
 export { CalmChecker } from './checkers/calm.ts';
-export { FalsePositiveChecker } from './checkers/false-positives.ts';
-export { IncarnationChecker } from './checkers/incarnations.ts';
-export { MajorityChecker } from './checkers/majority.ts';
-export { OwnershipChecker } from './checkers/ownership.ts';
+export { FalsePositiveChecker, MajorityChecker, TombstoneChecker } from './checkers/deaths.ts';
+export { IncarnationChecker, OwnershipChecker } from './checkers/incarnations.ts';
 export { RecordChecker } from './checkers/records.ts';
 export { SuspicionChecker } from './checkers/suspicions.ts';
-export { TombstoneChecker } from './checkers/tombstones.ts';
 export {
   flipFlop,
   type Hop,

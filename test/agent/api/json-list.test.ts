@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { JsonList } from '../../../src/agent/api/json-list.ts';
+import { JsonList } from '../../../src/agent/api/members.ts';
 
 test('a list that is written in parts is the JSON of the whole list, whatever has changed', () => {
   const items = fc.array(fc.nat(400), { maxLength: 500 });

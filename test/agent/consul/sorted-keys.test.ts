@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { SortedKeys } from '../../../src/agent/consul/sorted-keys.ts';
+import { SortedKeys } from '../../../src/agent/consul/kv-index.ts';
 import { Prng } from '../../../src/core/util/prng.ts';
 
 test('the keys below a prefix are those that a scan finds, in order', () => {

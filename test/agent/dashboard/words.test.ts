@@ -1,7 +1,6 @@
 import { expect, test } from 'vitest';
-import { because, reporter } from '../../../src/agent/dashboard/parts/because.ts';
 import { segmentsOf } from '../../../src/agent/dashboard/parts/segments.ts';
-import { describeMember, describeState } from '../../../src/agent/dashboard/parts/words.ts';
+import { because, describeMember, describeState, reporter } from '../../../src/agent/dashboard/parts/words.ts';
 import { holdingsOf } from '../../../src/agent/view/shard-words.ts';
 import { joined } from '../../helpers/simulations.ts';
 

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { DnsBudget } from '../../../src/agent/dns/budget.ts';
 import { DNS_LIMITS } from '../../../src/agent/dns/limits.ts';
+import { DnsBudget } from '../../../src/agent/dns/server.ts';
 
 test('this machine gets answers of any size, as often as it asks', () => {
   const budget = new DnsBudget('192.0.2.1');

@@ -1,7 +1,6 @@
 import { describe, expect, test } from 'vitest';
-import type { HttpError } from '../../../src/agent/http/answers.ts';
 import { type Access, HttpGate, type RequestHead } from '../../../src/agent/http/gate.ts';
-import type { Route } from '../../../src/agent/http/port.ts';
+import type { HttpError, Route } from '../../../src/agent/http/port.ts';
 
 const TOKEN = 'a-token-of-some-length';
 const BEARER = { authorization: `Bearer ${TOKEN}` };

@@ -1,7 +1,6 @@
 import { expect, test } from 'vitest';
-import { text } from '../../../src/agent/http/answers.ts';
 import { listen } from '../../../src/agent/http/listen.ts';
-import type { Route } from '../../../src/agent/http/port.ts';
+import { type Route, text } from '../../../src/agent/http/port.ts';
 
 const route = (access: Route['access']): Route => ({
   method: 'GET',

@@ -5,10 +5,17 @@ import { join } from 'node:path';
 import type { TLSSocket } from 'node:tls';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { freePort } from '../../../scripts/helpers/programs.mjs';
-import { HttpError, text } from '../../../src/agent/http/answers.ts';
 import { HTTP_LIMITS } from '../../../src/agent/http/limits.ts';
 import { type ListenOptions, listen } from '../../../src/agent/http/listen.ts';
-import type { Channel, HttpRequest, HttpServer, Route, Viewer } from '../../../src/agent/http/port.ts';
+import {
+  type Channel,
+  HttpError,
+  type HttpRequest,
+  type HttpServer,
+  type Route,
+  text,
+  type Viewer,
+} from '../../../src/agent/http/port.ts';
 import { suiteFolder } from '../../helpers/folders.ts';
 import { ask, open, type Question, RawClient, Signal, TestViewer } from './client.ts';
 

@@ -2,8 +2,7 @@
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
-import { httpOptions, readTokens } from '../../../src/agent/settings/http-settings.ts';
-import { clusterOptions, readKeys } from '../../../src/agent/settings/options.ts';
+import { clusterOptions, httpOptions, readKeys, readTokens } from '../../../src/agent/settings/options.ts';
 import { shownSettings } from '../../../src/agent/settings/show.ts';
 import { verifiedSettings } from '../../../src/agent/settings/verify.ts';
 import { silentLogger } from '../../../src/cluster/events/logger.ts';

@@ -1,6 +1,6 @@
 import { EventEmitter } from 'node:events';
 import { expect, test, vi } from 'vitest';
-import { WebSocketClients } from '../../../src/cluster/api/shutdown/websocket-clients.ts';
+import { WebSocketClients } from '../../../src/cluster/api/shutdown/entry.ts';
 
 test.each([
   [10, 20],

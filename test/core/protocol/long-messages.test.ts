@@ -9,7 +9,7 @@ import { COPIED_BYTES_MAX, concatBytes } from '../../../src/core/util/bytes.ts';
 import { encodeUserHeader } from '../../../src/core/wire/messages.ts';
 import { StreamEnvelope } from '../../../src/core/wire/stream.ts';
 import { Assembly } from '../../../src/features/layers/broadcast/assembly.ts';
-import { idOf } from '../../../src/features/layers/broadcast/id.ts';
+import { idOf } from '../../../src/features/layers/broadcast/message.ts';
 import { MESSAGE_BYTES_MAX, PART_BYTES, partCount } from '../../../src/features/layers/broadcast/part.ts';
 import { copiedBy } from '../../helpers/copies.ts';
 import { Group, single, type TestNode } from '../../helpers/pair.ts';

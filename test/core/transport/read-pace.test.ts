@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { PassThrough } from 'node:stream';
 import { beforeEach, expect, it, vi } from 'vitest';
-import { READ_MS, ReadPace } from '../../../src/core/transport/read-pace.ts';
+import { READ_MS, ReadPace } from '../../../src/core/transport/tcp.ts';
 
 let nowMs = 0;
 

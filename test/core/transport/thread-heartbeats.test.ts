@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { HeartbeatTable, ONE_ROW } from '../../../src/core/transport/heartbeat-table.ts';
-import { ThreadHeartbeats } from '../../../src/core/transport/thread-heartbeats.ts';
+import { ThreadHeartbeats } from '../../../src/core/transport/net-transport.ts';
 
 it('the turns of other members send heartbeats while no timer fires, and the delay is still reported', () => {
   let nowMs = 0;

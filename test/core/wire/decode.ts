@@ -1,7 +1,6 @@
 // Decodes every kind of message to an object. The product needs that only for those on streams.
 import { MESSAGE, REJECT } from '../../../src/core/wire/constants.ts';
-import { bytesOrNull, each, readAck, readCompress, readPing, text } from '../../../src/core/wire/decode.ts';
-import { FIELDS } from '../../../src/core/wire/fields.ts';
+import { bytesOrNull, each, FIELDS, readAck, readCompress, readPing, text } from '../../../src/core/wire/decode.ts';
 import type { Accusation, Ack, Alive, IndirectPing, Ping } from '../../../src/core/wire/messages.ts';
 import { MsgpackReader } from '../../../src/core/wire/msgpack.ts';
 import { parseRumor, type Rumor } from '../../../src/core/wire/rumor.ts';

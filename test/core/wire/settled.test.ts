@@ -11,8 +11,8 @@ import { writeDeath } from '../../../src/core/wire/death-list.ts';
 import { encodeAlive, encodeNodeState } from '../../../src/core/wire/messages.ts';
 import { senderTag } from '../../../src/core/wire/sender-tag.ts';
 import { decodeSync, SYNC_PART } from '../../../src/core/wire/sync-message.ts';
-import { AVERAGE_KIND, encodeAverage, parseAverage } from '../../../src/features/layers/averaging/average-message.ts';
-import { encodeCoordinate, parseCoordinate } from '../../../src/features/layers/coordinates/coordinate-message.ts';
+import { AVERAGE_KIND, encodeAverage, parseAverage } from '../../../src/features/layers/averaging/averaging.ts';
+import { encodeCoordinate, parseCoordinate } from '../../../src/features/layers/coordinates/coordinates.ts';
 import {
   encodeFrame,
   encodeLeafMessage,

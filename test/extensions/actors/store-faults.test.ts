@@ -1,6 +1,6 @@
 // Hosts with default options whose store fails, or whose tokens another host has taken.
 import { describe, expect, test } from 'vitest';
-import { shardHealthMetrics } from '../../../src/agent/metrics/shards.ts';
+import { shardHealthMetrics } from '../../../src/agent/metrics/routes.ts';
 import { problemsOf } from '../../../src/agent/view/shard-words.ts';
 import { shardsText } from '../../../src/cli/operator/shards.ts';
 import { memoryStore } from '../../../src/extensions/actors/index.ts';

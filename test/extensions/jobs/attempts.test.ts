@@ -5,8 +5,8 @@ import { jobs } from '../../../src/extensions/jobs/index.ts';
 import { JobQueue } from '../../../src/extensions/jobs/job-queue.ts';
 import { UNUSED_NAME_MS } from '../../../src/extensions/jobs/member-jobs.ts';
 import { UNCOUNTED_ATTEMPTS } from '../../../src/extensions/jobs/sender.ts';
-import { NEXT_SOLO_MS, SOLO_MS } from '../../../src/extensions/jobs/slots.ts';
 import { AWAY_MS } from '../../../src/extensions/jobs/wire.ts';
+import { NEXT_SOLO_MS, SOLO_MS } from '../../../src/extensions/jobs/worker.ts';
 import { LONG } from '../../helpers/long.ts';
 import { startWorld, upTo } from './world.ts';
 

@@ -1,8 +1,7 @@
 import { expect, test } from 'vitest';
+import { MAPS_MAX } from '../../../src/extensions/metrics/cluster.ts';
 import { metricsText } from '../../../src/extensions/metrics/index.ts';
-import { MAPS_MAX } from '../../../src/extensions/metrics/maps.ts';
-import { histogram } from '../../../src/extensions/metrics/metric.ts';
-import { metricsToText } from '../../../src/extensions/metrics/text.ts';
+import { histogram, metricsToText } from '../../../src/extensions/metrics/metric.ts';
 import { LONG } from '../../helpers/long.ts';
 import { joined } from '../../helpers/simulations.ts';
 

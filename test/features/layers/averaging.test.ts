@@ -8,11 +8,12 @@ import { MESSAGE } from '../../../src/core/wire/constants.ts';
 import {
   AVERAGE_ID_BYTES,
   AVERAGE_KIND,
+  AVERAGINGS_MAX,
   CYCLES_MAX,
   encodeAverage,
+  JOINED_MAX,
   parseAverage,
-} from '../../../src/features/layers/averaging/average-message.ts';
-import { AVERAGINGS_MAX, JOINED_MAX } from '../../../src/features/layers/averaging/averaging.ts';
+} from '../../../src/features/layers/averaging/averaging.ts';
 import { Simulation, type SimulationOptions } from '../../../src/lab/sim/index.ts';
 import { compound } from '../../core/kernels/packet-codec.fixtures.ts';
 import { LONG, LONG_SWEEP } from '../../helpers/long.ts';

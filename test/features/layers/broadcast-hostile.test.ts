@@ -7,7 +7,6 @@ import { MESSAGE } from '../../../src/core/wire/constants.ts';
 import { TAGGED } from '../../../src/core/wire/sender-tag.ts';
 import { ASSEMBLIES_MAX, ASSEMBLY_BYTES_MAX, Assembly } from '../../../src/features/layers/broadcast/assembly.ts';
 import { COMBINE, combinedOf } from '../../../src/features/layers/broadcast/combine.ts';
-import { idOf } from '../../../src/features/layers/broadcast/id.ts';
 import { ASKED_BYTES_MAX } from '../../../src/features/layers/broadcast/index.ts';
 import { ALONE } from '../../../src/features/layers/broadcast/interval.ts';
 import {
@@ -15,6 +14,7 @@ import {
   encodeMessage,
   encodeReport,
   encodeShort,
+  idOf,
   KIND,
   type TreeMessage,
 } from '../../../src/features/layers/broadcast/message.ts';

@@ -4,12 +4,13 @@ import type { LayerPort, MemberRef } from '../../../src/core/protocol/layer.ts';
 import { fromHex, toHex } from '../../../src/core/util/bytes.ts';
 import {
   COORDINATE_BYTES,
+  COORDINATES_MAX,
+  type Distances,
   encodeCoordinate,
   encodeSerfCoordinate,
   parseCoordinate,
   parseSerfCoordinate,
-} from '../../../src/features/layers/coordinates/coordinate-message.ts';
-import { COORDINATES_MAX, type Distances } from '../../../src/features/layers/coordinates/coordinates.ts';
+} from '../../../src/features/layers/coordinates/coordinates.ts';
 import { ORIGIN } from '../../../src/features/layers/coordinates/vivaldi.ts';
 import type { Member } from '../../../src/index.ts';
 import { coordinates, Simulation } from '../../../src/lab/sim/index.ts';

@@ -1,10 +1,9 @@
 import { expect, it } from 'vitest';
 import { Absences } from '../../../src/cluster/runtime/absences.ts';
 import { BroadcastHistory } from '../../../src/features/layers/broadcast/history.ts';
-import { idOf } from '../../../src/features/layers/broadcast/id.ts';
-import { KIND, PACKET_BYTES_MAX, parse, REPORT_MS } from '../../../src/features/layers/broadcast/message.ts';
+import { idOf, KIND, PACKET_BYTES_MAX, parse, REPORT_MS } from '../../../src/features/layers/broadcast/message.ts';
 import { CHECKED_MAX, Check, HistoryChecks, LISTED_MAX } from '../../../src/features/layers/topics/history-checks.ts';
-import { LossNotices } from '../../../src/features/layers/topics/loss-notices.ts';
+import { LossNotices } from '../../../src/features/layers/topics/index.ts';
 import { TestClock } from '../../agent/view/stubs.ts';
 
 const messages = (count, bootId = 7) => new Map(Array.from({ length: count }, (_, i) => [idOf(bootId, i), 0]));

@@ -6,7 +6,7 @@ import type { Address } from '../../../src/core/util/address.ts';
 import { bytesOf } from '../../../src/core/util/bytes.ts';
 import { Prng } from '../../../src/core/util/prng.ts';
 import { MESSAGE } from '../../../src/core/wire/constants.ts';
-import { idOf } from '../../../src/features/layers/broadcast/id.ts';
+import { idOf } from '../../../src/features/layers/broadcast/message.ts';
 import { ATTACHED_LEAVES_MAX, LEASE_MS } from '../../../src/features/layers/leaves/attached-leaves.ts';
 import { FRAMES_MAX, LeafChannel } from '../../../src/features/layers/leaves/channel.ts';
 import {

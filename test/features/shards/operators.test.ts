@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { shardsRoute } from '../../../src/agent/api/shards.ts';
+import { shardsRoute } from '../../../src/agent/api/programs.ts';
 import { ShardHealth } from '../../../src/agent/shard-health.ts';
 import { problemsOf } from '../../../src/agent/view/shard-words.ts';
 import { shardsText } from '../../../src/cli/operator/shards.ts';

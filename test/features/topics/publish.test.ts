@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { textOf } from '../../../src/core/util/bytes.ts';
 import { BroadcastHistory } from '../../../src/features/layers/broadcast/history.ts';
-import { idOf } from '../../../src/features/layers/broadcast/id.ts';
+import { idOf } from '../../../src/features/layers/broadcast/message.ts';
 import { OUTLET_BYTES_MAX } from '../../../src/features/topics/outlet.ts';
 import { countMessages, parseChanges } from '../../../src/features/topics/wire.ts';
 import { LONG } from '../../helpers/long.ts';

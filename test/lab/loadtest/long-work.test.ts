@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { LongWork, SLICE_MS } from '../../../src/lab/loadtest/long-work.ts';
+import { LongWork, SLICE_MS } from '../../../src/lab/loadtest/stopwatch.ts';
 
 /** Two nodes work for so many turns of 1 ms. Returns who had each turn, with a space after each pass. */
 function turnsOf(turns: number): string {

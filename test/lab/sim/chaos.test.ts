@@ -1,7 +1,7 @@
 // The checker of chaos runs must find each broken guarantee, and the trials must have the promised shapes.
 import { describe, expect, it } from 'vitest';
 import { checkHistory } from '../../../src/lab/sim/chaos/check-history.ts';
-import { DELETED } from '../../../src/lab/sim/chaos/history.ts';
+import { DELETED } from '../../../src/lab/sim/chaos/program.ts';
 import { drawSchedule } from '../../../src/lab/sim/chaos/schedule.ts';
 import { randomChaosScale, runChaosTrial } from '../../../src/lab/sim/trial/chaos-trial.ts';
 import { LONG_SWEEP } from '../../helpers/long.ts';

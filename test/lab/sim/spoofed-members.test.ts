@@ -5,7 +5,7 @@ import { describe, expect, it, vi } from 'vitest';
 import { UnverifiedMembers } from '../../../src/core/protocol/table/unverified-members.ts';
 import { STATUS } from '../../../src/core/wire/constants.ts';
 import type { SimNode, Simulation, SimulationOptions } from '../../../src/lab/sim/index.ts';
-import { madeUpMembers } from '../../../src/lab/sim/trial/lies.ts';
+import { madeUpMembers } from '../../../src/lab/sim/trial/faults.ts';
 import { joined } from '../../helpers/simulations.ts';
 
 const MEMBERS = 12;

@@ -3,17 +3,17 @@ import { useEffect, useMemo } from 'preact/hooks';
 import type { Spread } from '../../view/messages.ts';
 import { Field } from '../field/field.tsx';
 import type { Block } from '../field/layout.ts';
+import { orderMembers } from '../field/order.ts';
 import { useAnswer } from '../parts/answer.tsx';
 import { Picks } from '../parts/picks.tsx';
 import { palette } from '../scheme.ts';
 import { ask } from '../state/agent.ts';
 import type { Picture } from '../state/picture.ts';
+import { formatRoute } from '../state/route.ts';
 import { go } from '../state/shell.ts';
 import { errorMessage, num, span } from '../text.ts';
-import { Arrivals } from './arrivals.tsx';
-import { Curve } from './curve.tsx';
 import { FEW } from './member-table.tsx';
-import { classesAt, knownBy, NOT_ASKED, type Wave, waveOf } from './wave.ts';
+import { classesAt, heardAt, knownBy, NOT_ASKED, NOT_YET, type Wave, waveOf } from './wave.ts';
 
 const KIND_TITLES = { rumor: 'A test rumor', broadcast: 'The last broadcast', failed: 'The last failure' } as const;
 const NONE: Readonly<Record<keyof typeof KIND_TITLES, string>> = {
@@ -30,6 +30,134 @@ const spreadKind = signal<keyof typeof KIND_TITLES>('rumor');
 /** A moment of the wave, ms after the first member heard; Infinity: its end. */
 const moment = signal(Number.POSITIVE_INFINITY);
 const isStill = matchMedia('(prefers-reduced-motion: reduce)').matches;
+
+interface ArrivalsProps {
+  readonly picture: Picture;
+  readonly wave: Wave | undefined;
+  readonly moment: number;
+}
+
+const WIDTH = 336;
+const HIGH = 180;
+const POINTS_MAX = 160;
+
+interface CurveProps {
+  readonly spread: Spread;
+  readonly wave: Wave;
+  readonly moment: number;
+  readonly title: string;
+  move(moment: number): void;
+}
+
+/**
+ * Plots the share of the members that have the update, over time. The curve, the colours and the slider share one time
+ * axis.
+ */
+function Curve({ spread, wave, moment, title, move }: CurveProps) {
+  const { times, lastMs } = wave;
+  const until = lastMs * 1.1;
+  const x = (ms: number): string => ((Math.min(ms, until) / until) * WIDTH).toFixed(1);
+  const y = (share: number): string => (24 + HIGH * (1 - share)).toFixed(1);
+  const heard = heardAt(wave, moment);
+  const step = Math.ceil(times.length / POINTS_MAX);
+  const points = times
+    .slice(0, heard)
+    .flatMap((ms, i) => (i % step === 0 || i === heard - 1 ? [`${x(ms)} ${y((i + 1) / times.length)}`] : []));
+  const isAll = heard === times.length;
+  const everybody = spread.arrivals.length === spread.asked ? 'Everybody' : 'All that answered';
+  return (
+    <>
+      <h2>
+        {isAll
+          ? `${everybody} knew after ${span(lastMs)}`
+          : `${num((heard / times.length) * 100)} % know after ${span(moment)}`}
+      </h2>
+      <p class="small soft">{title}</p>
+      <svg width={WIDTH} height={HIGH + 34} role="img" aria-label="Share of the members that know, over time">
+        {[0, 0.5, 1].map((share) => (
+          <g key={share}>
+            <path d={`M0 ${y(share)}H${WIDTH}`} stroke="var(--line)" />
+            <text y={24 + HIGH * (1 - share) - 4}>{share * 100} %</text>
+          </g>
+        ))}
+        <path
+          class="expected"
+          d={`M${spread.expected.flatMap(([ms, share]) => (ms <= until ? [`${x(ms)} ${y(share)}`] : [])).join('L') || '0 0'}`}
+        />
+        {points.length > 0 && <path class="measured" d={`M${points.join('L')}`} />}
+        {[1, 2, 3, 4, 5].map((one) => (
+          <rect
+            key={one}
+            x={x((lastMs * (one - 1)) / 5)}
+            y={HIGH + 28}
+            width={Math.max(1, Number(x(lastMs / 5)) - 1)}
+            height="6"
+            fill={`var(--q${6 - one})`}
+          />
+        ))}
+      </svg>
+      <input
+        type="range"
+        min="0"
+        max="1"
+        step="0.005"
+        aria-label="Moment"
+        aria-valuetext={span(Math.min(moment, until))}
+        value={Math.min(1, moment / until)}
+        onInput={({ currentTarget }) => move(Number(currentTarget.value) * until)}
+      />
+    </>
+  );
+}
+
+/**
+ * Shows when each member received the update, on a shared time axis. It is used for clusters that are small enough to
+ * list every name.
+ */
+function Arrivals({ picture: { members }, wave, moment }: ArrivalsProps) {
+  const classes = wave && classesAt(wave, moment);
+  const ids = orderMembers(members)
+    .groups.flatMap((group) => group.ids)
+    .filter((id) => members.isUp(id) || members.states[id] === 's' || (wave?.after[id] ?? -1) >= 0);
+  return (
+    <table class="few">
+      <thead>
+        <tr>
+          <th>Member</th>
+          <th class="num">Heard it after</th>
+          <th class="wide arrival">
+            <span class="hidden">The same as a picture</span>
+          </th>
+        </tr>
+      </thead>
+      <tbody>
+        {ids.map((id) => {
+          const ms = wave?.after[id] ?? -1;
+          const heard = classes?.[id] ?? NOT_YET;
+          const isKnown = heard !== NOT_YET && heard !== NOT_ASKED;
+          return (
+            <tr key={id}>
+              <td>
+                <a class="link" href={formatRoute({ view: 'members', item: members.names[id] ?? '' })}>
+                  {members.names[id]}
+                </a>
+              </td>
+              <td class="num">{isKnown ? span(ms) : wave && heard === NOT_ASKED ? 'no answer' : ''}</td>
+              <td class="wide">
+                <svg width="100%" height="24" aria-hidden="true">
+                  <path d="M0 12H2000" stroke="var(--line)" />
+                  {isKnown && wave && (
+                    <rect x={`${(ms / wave.lastMs) * 97}%`} y="7" width="10" height="10" fill="var(--alive-ink)" />
+                  )}
+                </svg>
+              </td>
+            </tr>
+          );
+        })}
+      </tbody>
+    </table>
+  );
+}
 
 /** Shows when each member received the update. */
 export function SpreadView({ picture }: { readonly picture: Picture }) {

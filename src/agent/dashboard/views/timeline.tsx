@@ -1,8 +1,7 @@
 import type { Suspicion, SuspicionStep } from '../../view/messages.ts';
 import { RETRY_MS, useAnswer } from '../parts/answer.tsx';
-import { because, reporter } from '../parts/because.ts';
 import { Opened } from '../parts/opened.tsx';
-import { ticks } from '../parts/scale.ts';
+import { because, reporter } from '../parts/words.ts';
 import { now } from '../state/live.ts';
 import type { Picture } from '../state/picture.ts';
 import { route } from '../state/shell.ts';
@@ -29,6 +28,15 @@ interface TimelineProps {
   readonly width: number;
   /** The members that were asked for `timeline`, in order. */
   readonly asked?: readonly string[];
+}
+
+const STEPS = [1, 2, 5];
+
+/** Axis ticks at round values from 0 to `end`, at most `most` of them: 0, 5, 10 or 0, 200, 400. */
+function ticks(end: number, most: number): readonly number[] {
+  const power = 10 ** Math.floor(Math.log10(end / most));
+  const step = (STEPS.find((times) => times * power * most >= end) ?? 10) * power;
+  return Array.from({ length: Math.floor(end / step) + 1 }, (_, i) => i * step);
 }
 
 /**

@@ -1,9 +1,15 @@
 import { invalidArgument } from '../../../core/util/error-helpers.ts';
 import { isIntegerWithin } from '../../../core/util/numbers.ts';
 import { AS_IS, MS, NUMBER } from '../../../core/util/options.ts';
-import { answersOf, COMBINE, LIMIT_MAX, numberOf, numbersOf } from '../../../features/layers/broadcast/combine.ts';
+import {
+  ASKED,
+  answersOf,
+  COMBINE,
+  LIMIT_MAX,
+  numberOf,
+  numbersOf,
+} from '../../../features/layers/broadcast/combine.ts';
 import type { TreeAskRequest } from '../../../features/layers/broadcast/index.ts';
-import { ASKED } from '../../../features/layers/broadcast/request.ts';
 import type { Tally } from '../../../features/layers/broadcast/tally.ts';
 import { framedArgument, msArgument, optionsArgument } from '../../input/arguments.ts';
 import { invalidValue } from '../../input/describe.ts';

@@ -13,7 +13,7 @@ import type { ClusterSettings } from '../../options.ts';
 import { ClusterMap } from './map.ts';
 import { MAP_REQUEST_MS, MapHolders } from './map-holders.ts';
 import { answerFrom, type HeldMap, isWrite, type MapRequest } from './map-requests.ts';
-import { StandbyMaps } from './standby-maps.ts';
+import { StandbyMaps } from './standby.ts';
 
 /** How long a leaving node waits for a handover of its maps that makes no progress, ms. */
 const HAND_OVER_IDLE_MS = 2500;

@@ -1,17 +1,19 @@
 import { backoffMs } from '../../../core/util/backoff.ts';
-import { concatBytes } from '../../../core/util/bytes.ts';
+import { bytesOf, concatBytes } from '../../../core/util/bytes.ts';
 import type { Clock } from '../../../core/util/clock.ts';
 import { errorMessage } from '../../../core/util/error-message.ts';
 import type { MapDriver } from '../../../features/maps/map-driver.ts';
 import { type MapOptions, resolveMapOptions } from '../../../features/maps/map-options.ts';
 import type { ReplicatedMap } from '../../../features/maps/replicated-map.ts';
+import type { ExchangeReport } from '../../../features/maps/replication/exchange/exchanges.ts';
 import type { Holders } from '../../../features/maps/replication/peers/map-directory.ts';
 import { checkLimits, type MapLimits } from '../../../features/maps/store/limits.ts';
+import type { MapStore } from '../../../features/maps/store/map-store.ts';
+import { KEY_SPACE, recordKey, VALUE_HEAD_BYTES } from '../../../features/maps/store/record.ts';
 import type { Warn } from '../../events/logger.ts';
 import { parseMixed } from '../../leaf/request.ts';
-import { CatchUp } from './catch-up.ts';
+import { ANNOUNCED_MS, CHECK_MS } from './map-holders.ts';
 import { type HeldMap, isWrite, type MapRequest } from './map-requests.ts';
-import { fits, highestOf, limitsToRestore } from './standby-limits.ts';
 
 /** How long writes wait for the options of a new program, ms. It is well within a write's deadline (see MapWrites). */
 const OPTIONS_MS = 500;
@@ -19,7 +21,7 @@ const OPTIONS_MS = 500;
 const RETRY = { firstMs: 1000, maxMs: 60_000 };
 const UNANNOUNCED = -1;
 
-export interface StandbyPort {
+interface StandbyPort {
   readonly driver: MapDriver;
   readonly clock: Clock;
   readonly warn: Warn;
@@ -43,6 +45,63 @@ interface Followed {
   asking?: Promise<void>;
   cancelRetry?(): void;
   stopWaiting(): void;
+}
+
+/** The longest that a read waits for a program, ms. */
+const FRESH_MS = 50;
+/**
+ * A comparison that sends more bytes than this is followed by a pause, ms. A program with lower limits refuses records,
+ * and each comparison sends those again.
+ */
+const COSTLY = { bytes: 65_536, pauseMs: 1000 };
+
+/**
+ * Fetches the latest writes of a program before a replica answers a read. It compares the two replicas instead of
+ * passing the read on, so the answer also reflects the writes that the program has yet to get.
+ */
+class CatchUp {
+  readonly #clock: Clock;
+  readonly #compare: (done: (report?: ExchangeReport) => void) => void;
+  /** The reads that wait for the next comparison. The running one may have missed a write that came before them. */
+  readonly #waiting = new Set<() => void>();
+  #isRunning = false;
+  /** From this time on, reads do not wait for the running comparison. */
+  #overdueMs = 0;
+  #pausedUntilMs = 0;
+
+  constructor(clock: Clock, compare: (done: (report?: ExchangeReport) => void) => void) {
+    this.#clock = clock;
+    this.#compare = compare;
+  }
+
+  /** Resolves after a comparison that began after this call, or after FRESH_MS. */
+  wait(): Promise<void> {
+    const nowMs = this.#clock.now();
+    if (this.#isRunning ? nowMs >= this.#overdueMs : nowMs < this.#pausedUntilMs) return Promise.resolve();
+    return new Promise((resolve) => {
+      const release = (): void => {
+        this.#waiting.delete(release);
+        cancel();
+        resolve();
+      };
+      const cancel = this.#clock.after(FRESH_MS, release);
+      this.#waiting.add(release);
+      if (!this.#isRunning) this.#run();
+    });
+  }
+
+  #run(): void {
+    const reads = [...this.#waiting];
+    this.#waiting.clear();
+    this.#isRunning = true;
+    this.#overdueMs = this.#clock.now() + FRESH_MS;
+    this.#compare((report) => {
+      this.#isRunning = false;
+      if (report && report.stats.bytesSent > COSTLY.bytes) this.#pausedUntilMs = this.#clock.now() + COSTLY.pauseMs;
+      for (const release of reads) release();
+      if (this.#waiting.size > 0) this.#run();
+    });
+  }
 }
 
 /**
@@ -199,4 +258,83 @@ export class Standby {
 
 function isSame(a: unknown, b: unknown): boolean {
   return JSON.stringify(a) === JSON.stringify(b);
+}
+
+// A standby replica has the highest limits of all its programs, so that it never has to drop a record.
+
+function highestOf(a: MapLimits, b: MapLimits): MapLimits {
+  const names = Object.keys(a) as (keyof MapLimits)[];
+  return checkLimits(Object.fromEntries(names.map((name) => [name, Math.max(a[name], b[name])])));
+}
+
+/** A store accepts values from other members that are a few bytes beyond its limit, but restores none. */
+function limitsToRestore(store: MapStore): MapLimits {
+  let { valueBytes } = store.limits;
+  for (const slot of store.all()) valueBytes = Math.max(valueBytes, store.valueAt(slot)?.payload.length ?? 0);
+  return { ...store.limits, valueBytes };
+}
+
+/** True when a replica with these limits and the records of this one would certainly take the value. */
+function fits(limits: MapLimits, { store, usage }: ReplicatedMap, key: string, value: Uint8Array): boolean {
+  const keyBytes = bytesOf(key);
+  if (keyBytes.length > limits.keyBytes || value.length > limits.valueBytes) return false;
+  const whole = recordKey(KEY_SPACE.shared, new Uint8Array(0), keyBytes);
+  const before = store.get(whole)?.payload;
+  if (!before && store.capacity.values >= limits.records) return false;
+  const added = before ? value.length - before.length : whole.length + value.length + VALUE_HEAD_BYTES;
+  return added <= 0 || usage.used.totalBytes * store.limits.totalBytes + added <= limits.totalBytes;
+}
+
+/** The replicas that an agent keeps of the maps of programs, so that the data outlives those. */
+export class StandbyMaps {
+  readonly #port: StandbyPort;
+  readonly #standbys = new Map<string, Standby>();
+  #cancelReview: (() => void) | undefined;
+
+  constructor(port: StandbyPort) {
+    this.#port = port;
+    port.driver.onHoldersChange = () => {
+      if (this.#standbys.size > 0) this.#cancelReview ??= port.clock.after(CHECK_MS, () => this.#review());
+    };
+  }
+
+  get(name: string): Standby | undefined {
+    return this.#standbys.get(name);
+  }
+
+  /** Opens a map that is not open on this node. */
+  open(name: string, options: MapOptions): void {
+    const standby = new Standby(this.#port, name, options);
+    this.#standbys.set(name, standby);
+    void standby.follow();
+  }
+
+  /** The members that may answer a request, the preferred one first. That is this node if it has a standby. */
+  holdersFor({ map, do: verb }: Pick<MapRequest, 'map' | 'do'>): readonly string[] {
+    const { driver } = this.#port;
+    const { announced } = driver.holdersOf(map);
+    const standby = this.#standbys.get(map);
+    if (!standby) return announced;
+    const name = standby.program?.name;
+    const program = name === undefined ? [] : [name];
+    return verb === 'options' ? program : [...new Set([driver.node, ...program, ...announced])];
+  }
+
+  /** Resolves with true when a program has the map, or announces it soon. */
+  async awaitProgram(standby: Standby): Promise<boolean> {
+    for (let ms = 0; ms < ANNOUNCED_MS && !standby.program; ms += CHECK_MS)
+      await new Promise<void>((resolve) => this.#port.clock.after(CHECK_MS, resolve));
+    return standby.program !== undefined;
+  }
+
+  stop(): void {
+    this.#cancelReview?.();
+    for (const standby of this.#standbys.values()) standby.stop();
+    this.#standbys.clear();
+  }
+
+  #review(): void {
+    this.#cancelReview = undefined;
+    for (const standby of this.#standbys.values()) void standby.follow();
+  }
 }

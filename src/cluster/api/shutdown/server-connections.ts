@@ -1,10 +1,8 @@
 import type { Server as HttpServer, IncomingMessage, ServerResponse } from 'node:http';
 import type { Http2Session, IncomingHttpHeaders, ServerHttp2Stream } from 'node:http2';
-import type { Server, Socket } from 'node:net';
+import { Server, type Socket } from 'node:net';
 import { type DrainLimits, SILENCE_MS } from './budget.ts';
-import { HeldClose } from './held-close.ts';
-import { protocolOf, responseOf, socketsOf } from './internals.ts';
-import { endKeepAlive } from './keep-alive.ts';
+import { hasSuccessor, protocolOf, responseOf, socketsOf } from './internals.ts';
 import {
   endStreams,
   http2Stream,
@@ -45,6 +43,44 @@ interface Census {
   readonly responses: ServerResponse[];
   readonly streams: Stream[];
   http2Requests: number;
+}
+
+/**
+ * Stops a server from accepting connections, but holds back its 'close' event, and with it the callback of its close(),
+ * until release(). Programs and frameworks end their pools on these.
+ */
+class HeldClose {
+  readonly #server: Server;
+  #isHeld = true;
+  #wasClosed = false;
+
+  /** `onDrained` is called when the last connection has ended. */
+  constructor(server: Server & { closeIdleConnections?(): void }, onDrained: () => void) {
+    this.#server = server;
+    const { close, closeIdleConnections, emit } = server;
+    Server.prototype.close.call(server);
+    server.emit = (event: string, ...args: unknown[]): boolean => {
+      if (event !== 'close' || !this.#isHeld) return Reflect.apply(emit, server, [event, ...args]);
+      onDrained();
+      return true;
+    };
+    // Disable closeIdleConnections() meanwhile. It would drop a request that is on its way, and the end of a response
+    // that a slow client has not read.
+    if (closeIdleConnections)
+      server.closeIdleConnections = () => (this.#isHeld ? undefined : closeIdleConnections.call(server));
+    // The first caller has not closed this server before, so it gets no ERR_SERVER_NOT_RUNNING.
+    server.close = (done) => {
+      this.#wasClosed = true;
+      server.close = close;
+      return server.close(() => done?.());
+    };
+  }
+
+  release(): void {
+    // A closed server emits its event again with each close().
+    if (this.#isHeld && this.#wasClosed) Server.prototype.close.call(this.#server);
+    this.#isHeld = false;
+  }
 }
 
 /** Ends the connections of a server, each as soon as that loses no work. Until then, HTTP/1 requests cost nothing. */
@@ -235,4 +271,28 @@ export class ServerConnections {
     this.#http2Streams.set(stream, headers);
     stream.once('close', () => this.#http2Streams.delete(stream));
   };
+}
+
+/** Makes a response say `Connection: close`, whatever headers the program gives it, unless a pipelined one follows. */
+function endKeepAlive(response: ServerResponse): void {
+  if (response.headersSent) return;
+  const { writeHead } = response;
+  response.writeHead = (...args: unknown[]) => {
+    if (!response.headersSent && !hasSuccessor(response.req)) {
+      const at = args.findIndex((one) => typeof one === 'object' && one !== null);
+      // After a setHeader(), Node reads a list of headers differently.
+      if (at < 0) response.setHeader('Connection', 'close');
+      else args[at] = withClose(args[at] as object);
+    }
+    return Reflect.apply(writeHead, response, args);
+  };
+}
+
+/** Takes an object, a list of pairs, or a flat list of names and values. */
+function withClose(headers: object): object {
+  const isKept = (name: unknown): boolean => String(name).toLowerCase() !== 'connection';
+  if (!Array.isArray(headers))
+    return { ...Object.fromEntries(Object.entries(headers).filter(([name]) => isKept(name))), Connection: 'close' };
+  if (Array.isArray(headers[0])) return [...headers.filter(([name]) => isKept(name)), ['Connection', 'close']];
+  return [...headers.filter((_, i) => isKept(headers[i - (i % 2)])), 'Connection', 'close'];
 }

@@ -10,8 +10,13 @@ import { STATUS } from '../../../core/wire/constants.ts';
 import { MESSAGE_BYTES_MAX } from '../../../features/layers/broadcast/part.ts';
 import { callLayer } from '../../../features/layers/call.ts';
 import { REQUEST_KIND } from '../../../features/layers/messages/requests.ts';
-import { assertConfirmed, type OnWait, tooManyConfirmations } from '../../../features/topics/confirmations.ts';
-import { flushAborted, messagesLost } from '../../../features/topics/flushes.ts';
+import {
+  assertConfirmed,
+  flushAborted,
+  messagesLost,
+  type OnWait,
+  tooManyConfirmations,
+} from '../../../features/topics/confirmations.ts';
 import { GapNotices } from '../../../features/topics/notices.ts';
 import { Outages } from '../../../features/topics/outages.ts';
 import type { GapScope, TopicsPort } from '../../../features/topics/port.ts';
@@ -25,7 +30,7 @@ import { dataArgument, topicArgument } from '../../input/arguments.ts';
 import type { MemberCalls } from '../calls/member-calls.ts';
 import type { RunningCalls } from '../shutdown/running-calls.ts';
 import { LeafFeeds } from './leaf-feeds.ts';
-import { untilAborted } from './publish-signal.ts';
+import { untilAborted } from './subscription-signals.ts';
 import { TopicCounters } from './topic-counters.ts';
 import { type PublishOptions, publishOptions, type Subscription, Subscriptions } from './topics.ts';
 

@@ -1,4 +1,5 @@
 import { WatchedSignals } from '../../../core/util/watched-signals.ts';
+import { flushAborted } from '../../../features/topics/confirmations.ts';
 
 /** Ends subscriptions, and the waits of publish(), when their signals abort. */
 export class SubscriptionSignals {
@@ -18,4 +19,21 @@ export class SubscriptionSignals {
   stop(): void {
     this.#watched.clear();
   }
+}
+
+/** Waits for a publish() until the signal aborts. The message stays on its way, and its later fate is not reported. */
+export function untilAborted(
+  signals: SubscriptionSignals,
+  signal: AbortSignal,
+  sent: Promise<unknown>,
+  lacking: () => readonly string[] = () => [],
+): Promise<void> {
+  return new Promise((resolve, reject) => {
+    const check = (): void => {
+      if (signal.aborted) reject(flushAborted(signal, lacking(), 'publish'));
+    };
+    check();
+    const end = signal.aborted ? undefined : signals.follow(signal, check);
+    sent.finally(end).then(() => resolve(), reject);
+  });
 }

@@ -49,3 +49,9 @@ export function checkCount(field: string, value: number, min: number, max: numbe
     throw new HearsayError('ERR_ARGUMENT_INVALID', `${field}: expected an integer from ${min} to ${max}, got ${value}`);
   }
 }
+
+/**
+ * Base class that declares the sizes and offsets of an arena's sections as fields of a kernel. The kernel fills these
+ * fields with Object.assign() whenever it gets an arena.
+ */
+export const WithSections = class {} as new <Sections>() => Readonly<Sections>;

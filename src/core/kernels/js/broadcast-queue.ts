@@ -1,8 +1,7 @@
 import { HearsayError } from '../../util/errors.ts';
 import { COMPOUND_PARTS_MAX, MESSAGE } from '../../wire/constants.ts';
 import { type BroadcastQueueSections, broadcastQueueSections } from '../arenas/broadcast-queue.ts';
-import { checkCount } from '../arenas/header.ts';
-import { WithSections } from '../arenas/sections.ts';
+import { checkCount, WithSections } from '../arenas/header.ts';
 import { type Arena, type BroadcastQueue, LANE, type MemberTable, type PacketCodec } from '../contract.ts';
 import {
   align8,

@@ -1,9 +1,8 @@
 import { HearsayError } from '../../util/errors.ts';
 import { OFFERS_MARK, START_BYTES, STATUS } from '../../wire/constants.ts';
 import { type DeltaSections, deltaSections } from '../arenas/delta.ts';
-import { checkCount } from '../arenas/header.ts';
+import { checkCount, WithSections } from '../arenas/header.ts';
 import { metaAt, metaEnd, startOf } from '../arenas/profile.ts';
-import { WithSections } from '../arenas/sections.ts';
 import { type Arena, type Delta, type MemberTable, type PacketCodec, PROFILE } from '../contract.ts';
 import {
   DELTA_COLUMN as COLUMN,

@@ -1,8 +1,7 @@
 import { HearsayError } from '../../util/errors.ts';
 import { DIGEST_CELL_BYTES, STATUS } from '../../wire/constants.ts';
 import { type DigestSections, digestSections } from '../arenas/digest.ts';
-import { checkCount } from '../arenas/header.ts';
-import { WithSections } from '../arenas/sections.ts';
+import { checkCount, WithSections } from '../arenas/header.ts';
 import type { Arena, Digest, MemberTable } from '../contract.ts';
 import { DIGEST, DIGEST_CELL, DIGEST_ITEM, HEADER, ROW, TABLE } from '../layout.ts';
 import { Hash64 } from './hash64.ts';

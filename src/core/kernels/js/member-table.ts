@@ -11,8 +11,8 @@ import {
   START_BYTES,
   STATUS,
 } from '../../wire/constants.ts';
+import { WithSections } from '../arenas/header.ts';
 import type { MemberTableSections } from '../arenas/member-table.ts';
-import { WithSections } from '../arenas/sections.ts';
 import {
   type Arena,
   CHANGE_FLAG,

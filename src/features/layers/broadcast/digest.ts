@@ -1,7 +1,7 @@
 import { BoundedMap } from '../../../core/util/bounded-map.ts';
 import { ByteReader } from '../../../core/util/byte-reader.ts';
 import { ByteWriter } from '../../../core/util/byte-writer.ts';
-import { bootIdOf, countOf, idOf } from './id.ts';
+import { bootIdOf, countOf, idOf } from './message.ts';
 import { PARTS_MAX } from './windows.ts';
 
 /**
@@ -10,7 +10,7 @@ import { PARTS_MAX } from './windows.ts';
  *
  *   boot id u32 | counter u32 | earlier u8 | age u8
  *
- * The boot id and the counter form the id of the sender's last message (id.ts). `earlier` says how many consecutive
+ * The boot id and the counter form the id of the sender's last message (message.ts). `earlier` says how many consecutive
  * messages before that one were also received. `age` is that of the oldest of these messages, in units of 0.1 s.
  */
 const ENTRY_BYTES = 10;

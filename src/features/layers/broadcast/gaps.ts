@@ -1,9 +1,8 @@
 import type { LayerPort, MemberRef } from '../../../core/protocol/layer.ts';
 import { type Transfers, WANTED_MAX } from './digest.ts';
 import type { Forwarder } from './forwarder.ts';
-import { bootIdOf, idOf } from './id.ts';
 import { ALONE } from './interval.ts';
-import { encodeShort, KIND } from './message.ts';
+import { bootIdOf, encodeShort, idOf, KIND } from './message.ts';
 import { type Gap, ORDER_MS, ORDERED_MAX, type OrderedReceiver } from './order.ts';
 import { PARTS_MAX } from './windows.ts';
 

@@ -1,6 +1,5 @@
 import { BoundedMap } from '../../../core/util/bounded-map.ts';
-import { bootIdOf, countOf } from './id.ts';
-import { REPORT_MS } from './message.ts';
+import { bootIdOf, countOf, REPORT_MS } from './message.ts';
 
 /** The numbers of senders, and of ranges per sender, that are remembered. The oldest are forgotten first. */
 export const HISTORY_SENDERS_MAX = 4096;

@@ -6,15 +6,16 @@ import { type AnyCommand, type Command, refuseCommand } from '../command.ts';
 import type { Agreement } from '../reports/reports.ts';
 import { agreementOf } from './agreement.ts';
 import { Backlog } from './backlog.ts';
-import { COMBINE } from './combine.ts';
+import { ASKED, COMBINE, parseRequest, type TreeRequest } from './combine.ts';
 import { plainDelivery, type TreeDelivery } from './delivery.ts';
 import { DIGEST_BYTES_MAX, encodeDigest, missingFrom, Transfers } from './digest.ts';
 import { Forwarder, type ForwarderParts } from './forwarder.ts';
 import { GapRepair } from './gaps.ts';
 import { Receivers } from './health.ts';
-import { bootIdOf, countOf } from './id.ts';
 import { ALONE } from './interval.ts';
 import {
+  bootIdOf,
+  countOf,
   encodeShort,
   KIND,
   type OwnMessage,
@@ -26,7 +27,6 @@ import {
 import { OrderedReceiver } from './order.ts';
 import { Outgoing } from './outgoing.ts';
 import { BroadcastReceiver, type TreeAnswerRequest } from './receiver.ts';
-import { ASKED, parseRequest, type TreeRequest } from './request.ts';
 import type { Tally } from './tally.ts';
 import { Timeouts } from './timeouts.ts';
 

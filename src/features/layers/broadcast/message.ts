@@ -2,7 +2,6 @@ import { ByteReader } from '../../../core/util/byte-reader.ts';
 import { ByteWriter } from '../../../core/util/byte-writer.ts';
 import { bytesOf } from '../../../core/util/bytes.ts';
 import { countEntries } from '../../../core/wire/batch.ts';
-import { bootIdOf, countOf, ID_BYTES, idOf } from './id.ts';
 import { NAMES_MAX, NO_ANSWER, NO_NAMES, type Tally } from './tally.ts';
 
 /**
@@ -52,6 +51,35 @@ const DATA_BYTES_MAX = 70_000;
 const NAMES_BYTES_MAX = 1024;
 /** A longer ack timeout in a received message is capped to this, ms. */
 const WAIT_MS_MAX = 500;
+
+/**
+ * The id of a message: 8 characters of 8 bits. The first four are the sender's random boot id, the others a counter.
+ * Because a sender's ids are consecutive, members can list the messages that they have in a few bytes.
+ */
+export const ID_BYTES = 8;
+
+export function idOf(bootId: number, count: number): string {
+  return textOf(bootId) + textOf(count);
+}
+
+export function bootIdOf(id: string): number {
+  return numberAt(id, 0);
+}
+
+export function countOf(id: string): number {
+  return numberAt(id, 4);
+}
+
+/** Encodes a u32 as four characters, little-endian. */
+function textOf(value: number): string {
+  return String.fromCharCode(value & 255, (value >>> 8) & 255, (value >>> 16) & 255, value >>> 24);
+}
+
+function numberAt(id: string, at: number): number {
+  const byte = (i: number): number => id.charCodeAt(at + i);
+  return (byte(0) | (byte(1) << 8) | (byte(2) << 16) | (byte(3) << 24)) >>> 0;
+}
+
 const HEADER_BYTES = 1 + ID_BYTES + 1;
 const LEVEL_MASK = 15;
 const ATTEMPT_SHIFT = 4;

@@ -1,6 +1,5 @@
 import { BoundedMap } from '../../../core/util/bounded-map.ts';
-import { bootIdOf, countOf } from './id.ts';
-import { AGO_MS_MAX, type Place } from './message.ts';
+import { AGO_MS_MAX, bootIdOf, countOf, type Place } from './message.ts';
 
 /** A message waits this long for an earlier one of the same sender. */
 export const ORDER_MS = 5000;

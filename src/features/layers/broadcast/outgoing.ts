@@ -1,17 +1,14 @@
+import type { LayerView } from '../../../core/protocol/layer.ts';
 import { assert } from '../../../core/util/assert.ts';
 import { bytesOf } from '../../../core/util/bytes.ts';
 import { Fifo } from '../../../core/util/fifo.ts';
 import { BATCH_ENTRY_BYTES, countEntries, cutBatch } from '../../../core/wire/batch.ts';
-import { COMBINE } from './combine.ts';
-import { Congestion } from './congestion.ts';
-import { maySendDirectly } from './direct.ts';
+import { ASKED, ASKED_PART, COMBINE, encodeRequest, type TreeRequest } from './combine.ts';
 import type { Forwarder, ForwarderParts } from './forwarder.ts';
-import { idOf } from './id.ts';
-import { type OwnMessage, PACKET_BYTES_MAX, type Place, REPORT_MS } from './message.ts';
+import { idOf, type OwnMessage, PACKET_BYTES_MAX, type Place, REPORT_MS } from './message.ts';
 import { OrderedSender } from './order.ts';
 import { Parcel, type Post } from './parcel.ts';
 import { encodePart, PART_BYTES, partCount } from './part.ts';
-import { ASKED, ASKED_PART, encodeRequest, type TreeRequest } from './request.ts';
 import { Stragglers } from './stragglers.ts';
 import type { Tally } from './tally.ts';
 import { STREAM_MIN_MS } from './timeouts.ts';
@@ -51,6 +48,74 @@ export interface OutgoingPort {
 
 /** Sends the next piece of a message each time that it is called. Returns true when that piece was the last one. */
 type Job = () => boolean;
+
+/** A packet is overdue after this many base round trips. */
+const OVERDUE = 2;
+/** The engine's clock counts whole ms, so a round trip may be this much longer than measured. */
+const TICK_MS = 1;
+
+interface Packet {
+  readonly sentMs: number;
+}
+
+/** The largest cluster in which a sender serves every member itself. */
+const DIRECT_MEMBERS_MAX = 32;
+/** With this many packets in flight, the next takes the tree, which shares the work and brings fewer answers. */
+const IN_FLIGHT_MAX = 4;
+
+/**
+ * Whether our next packet goes to every member without delegates, which saves their acks and a hop. The tree remains
+ * for crossing to another zone only once, and for reaching a member that does not answer us.
+ */
+function maySendDirectly({ port, receivers }: ForwarderParts, inFlight: number): boolean {
+  const { places } = port.view;
+  if (places.size > DIRECT_MEMBERS_MAX || inFlight >= IN_FLIGHT_MAX || port.zones?.others().length) return false;
+  for (let i = 0; i < places.size; i++) if (receivers.find(places.member(i))?.staysSilent) return false;
+  return true;
+}
+
+/**
+ * Tells from their delay whether our packets queue up at all receivers. A long route is no congestion. The first answer
+ * to a packet counts, so that slow members delay no message to the others.
+ */
+class Congestion {
+  readonly #view: Pick<LayerView, 'roundTripMs'>;
+  /** The oldest first. */
+  readonly #unanswered = new Set<Packet>();
+  /** The last unfinished packet whose first answer was overdue. The other receivers get as much time again. */
+  #late: { readonly packet: Packet; readonly untilMs: number } | undefined;
+  /** The round trip without queues. */
+  #baseMs = 0;
+
+  constructor(view: Pick<LayerView, 'roundTripMs'>) {
+    this.#view = view;
+  }
+
+  /** Until when the receivers count as congested, unless an answer ends that earlier. */
+  untilMs(nowMs: number): number {
+    const [oldest] = this.#unanswered;
+    return oldest && this.#isOverdue(nowMs, oldest) ? Number.POSITIVE_INFINITY : (this.#late?.untilMs ?? 0);
+  }
+
+  /** Notes a packet. Call the result with the time of each answer, and without a time when the packet is finished. */
+  watch(sentMs: number): (answeredMs?: number) => void {
+    // Our packets delay the probes too, so the base may rise only while none is on its way.
+    if (this.#unanswered.size === 0) this.#baseMs = this.#view.roundTripMs?.() ?? 0;
+    const packet = { sentMs };
+    this.#unanswered.add(packet);
+    return (answeredMs) => {
+      const isFirst = this.#unanswered.delete(packet);
+      if (answeredMs === undefined && this.#late?.packet === packet) this.#late = undefined;
+      if (answeredMs === undefined || !isFirst) return;
+      this.#late = this.#isOverdue(answeredMs, packet) ? { packet, untilMs: 2 * answeredMs - sentMs } : undefined;
+      this.#baseMs = Math.min(this.#baseMs, answeredMs - sentMs);
+    };
+  }
+
+  #isOverdue(nowMs: number, { sentMs }: Packet): boolean {
+    return nowMs - sentMs > OVERDUE * (this.#baseMs + TICK_MS);
+  }
+}
 
 /**
  * Queues this member's own messages, and sends them as fast as the members confirm them. Messages in packets, those on

@@ -1,6 +1,6 @@
 import { ByteReader } from '../../../core/util/byte-reader.ts';
 import { ByteWriter } from '../../../core/util/byte-writer.ts';
-import { bootIdOf, idOf } from './id.ts';
+import { bootIdOf, idOf } from './message.ts';
 
 /** A message that is longer than this travels in parts of this size. Each part is forwarded along its own tree. */
 export const PART_BYTES = 65_536;

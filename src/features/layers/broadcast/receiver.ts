@@ -4,15 +4,13 @@ import { RecentIds } from '../../../core/util/recent-ids.ts';
 import { OUTCOME } from '../messages/requests.ts';
 import { ownList } from './agreement.ts';
 import { Assembly } from './assembly.ts';
-import { combinedOf } from './combine.ts';
+import { ASKED, ASKED_PART, combinedOf, type TreeRequest } from './combine.ts';
 import type { TreeDelivery } from './delivery.ts';
 import type { Forwarder } from './forwarder.ts';
 import { BroadcastHistory } from './history.ts';
-import { ID_BYTES } from './id.ts';
-import type { TreeMessage } from './message.ts';
+import { ID_BYTES, type TreeMessage } from './message.ts';
 import type { OrderedReceiver } from './order.ts';
 import { parsePart } from './part.ts';
-import { ASKED, ASKED_PART, type TreeRequest } from './request.ts';
 import { DELIVERED, silentTally, UNCONFIRMED } from './tally.ts';
 
 /** The program's answer to a request that it received as an event. */

@@ -1,16 +1,12 @@
 import type { BuiltInPort } from '../../../core/protocol/built-in.ts';
 import type { Layer, LayerKind, MemberRef } from '../../../core/protocol/layer.ts';
 import { BoundedMap } from '../../../core/util/bounded-map.ts';
+import { ByteReader } from '../../../core/util/byte-reader.ts';
+import { ByteWriter } from '../../../core/util/byte-writer.ts';
+import { bytesOf } from '../../../core/util/bytes.ts';
+import { MsgpackReader, MsgpackWriter } from '../../../core/wire/msgpack.ts';
 import type { AnyCommand, Command } from '../command.ts';
-import {
-  COORDINATE_BYTES,
-  encodeCoordinate,
-  encodeSerfCoordinate,
-  parseCoordinate,
-  parseSerfCoordinate,
-} from './coordinate-message.ts';
-import { CoordinateFetcher } from './fetcher.ts';
-import { type Coordinate, DIMENSIONS, distance, Vivaldi } from './vivaldi.ts';
+import { type Coordinate, DIMENSIONS, distance, ERROR_MAX, ROUND_TRIP_MAX, Vivaldi } from './vivaldi.ts';
 
 /** Maximum number of members whose coordinates are remembered. The ones that answered last are kept. */
 export const COORDINATES_MAX = 16_384;
@@ -68,6 +64,84 @@ export interface CoordinatesCommands {
   distances: { args: undefined; answer: Distances };
 }
 
+/** The first byte of an encoded coordinate, in both hearsay's format and Serf's. */
+const VERSION = 1;
+const NUMBERS = DIMENSIONS + 3;
+export const COORDINATE_BYTES = 1 + 4 * NUMBERS;
+
+const ADJUSTMENT = bytesOf('Adjustment');
+const ERROR = bytesOf('Error');
+const HEIGHT = bytesOf('Height');
+const VEC = bytesOf('Vec');
+
+/**
+ * The coordinate in acks of hearsay members (docs/internals/wire.md §14): version u8 | vec, error, height,
+ * adjustment as f32 LE. The vector has 8 dimensions, and distances are in s.
+ */
+export function encodeCoordinate({ vec, error, height, adjustment }: Coordinate): Uint8Array {
+  const out = new ByteWriter(COORDINATE_BYTES).u8(VERSION);
+  for (const value of vec) out.f32(value);
+  return out.f32(error).f32(height).f32(adjustment).finish();
+}
+
+/** Returns undefined when the coordinate is invalid or impossible. */
+export function parseCoordinate(data: Uint8Array): Coordinate | undefined {
+  if (data.length !== COORDINATE_BYTES || data[0] !== VERSION) return undefined;
+  const input = new ByteReader(data, 1);
+  const vec = Array.from({ length: DIMENSIONS }, () => input.f32());
+  return possible({ vec, error: input.f32(), height: input.f32(), adjustment: input.f32() });
+}
+
+/**
+ * Encodes the coordinate in Serf's form.
+ *
+ * The form is `01`, then a msgpack map of `Adjustment`, `Error`, `Height` and the list `Vec`, all f64.
+ */
+export function encodeSerfCoordinate({ vec, error, height, adjustment }: Coordinate): Uint8Array {
+  const writer = new MsgpackWriter().byte(VERSION).mapHeader(4);
+  writer.raw(ADJUSTMENT).float64(adjustment).raw(ERROR).float64(error).raw(HEIGHT).float64(height);
+  writer.raw(VEC).listHeader(vec.length);
+  for (const value of vec) writer.float64(value);
+  return writer.written().slice();
+}
+
+export function parseSerfCoordinate(data: Uint8Array): Coordinate | undefined {
+  if (data[0] !== VERSION) return undefined;
+  const reader = new MsgpackReader(data, 1);
+  const vec: number[] = [];
+  let [error, height, adjustment] = [0, 0, 0];
+  reader.openStruct();
+  for (let left = reader.entries; left > 0 && reader.readText(); left--) {
+    if (reader.textIs(ADJUSTMENT)) adjustment = reader.readFloat();
+    else if (reader.textIs(ERROR)) error = reader.readFloat();
+    else if (reader.textIs(HEIGHT)) height = reader.readFloat();
+    else if (reader.textIs(VEC) && reader.openStruct() && reader.entries === DIMENSIONS) {
+      while (vec.length < DIMENSIONS) vec.push(reader.readFloat());
+    } else return undefined;
+  }
+  return reader.ok ? possible({ vec, error, height, adjustment }) : undefined;
+}
+
+/**
+ * Returns the coordinate if it is plausible, and otherwise undefined. No member can be farther away than the longest
+ * accepted round trip.
+ *
+ * It rejects non-finite numbers, components above 10 s, a height of 0 or less, and an error above 1.5.
+ */
+function possible(coordinate: Coordinate): Coordinate | undefined {
+  const { vec, error, height, adjustment } = coordinate;
+  const isNear = (value: number): boolean => Math.abs(value) <= ROUND_TRIP_MAX;
+  const isPossible =
+    vec.length === DIMENSIONS &&
+    vec.every(isNear) &&
+    isNear(adjustment) &&
+    isNear(height) &&
+    height > 0 &&
+    error >= 0 &&
+    error <= ERROR_MAX;
+  return isPossible ? coordinate : undefined;
+}
+
 /**
  * Estimates the round trip between any two members (protocol §26). Acks carry the coordinate of the member that
  * answers. A member probes at the full rate until its own coordinate has settled, and fetches the coordinates that it
@@ -82,6 +156,48 @@ export const coordinates: LayerKind<undefined> = {
   limits: { bodyBytes: 0, perSecond: 0, answers: 0, ackBytes: COORDINATE_BYTES },
   create: (port) => new Coordinates(port as BuiltInPort),
 };
+
+/** The number of pings in flight. */
+const PINGS_MAX = 32;
+
+/** Fetches the coordinates of members that no probe has reached yet. It tries each member once. */
+class CoordinateFetcher {
+  readonly tried = new WeakSet<MemberRef>();
+  readonly #port: BuiltInPort;
+  readonly #onAck: (member: MemberRef, payload: Uint8Array) => void;
+  readonly #queue: MemberRef[] = [];
+  readonly #waiting: (() => void)[] = [];
+  #inFlight = 0;
+
+  constructor(port: BuiltInPort, onAck: (member: MemberRef, payload: Uint8Array) => void) {
+    this.#port = port;
+    this.#onAck = onAck;
+  }
+
+  /** Calls `done` when all have answered, or at the first timeout, so that a partition does not hold it up. */
+  fetch(members: readonly MemberRef[], done: () => void): void {
+    for (const member of members) {
+      if (!this.tried.has(member)) this.#queue.push(member);
+      this.tried.add(member);
+    }
+    this.#waiting.push(done);
+    this.#proceed(false);
+  }
+
+  #proceed(hasTimedOut: boolean): void {
+    while (this.#inFlight < PINGS_MAX && this.#queue.length > 0) {
+      const member = this.#queue.pop() as MemberRef;
+      if (!this.#port.has(member)) continue;
+      this.#inFlight++;
+      this.#port.ping(member, (payload) => {
+        this.#inFlight--;
+        if (payload.length > 0) this.#onAck(member, payload);
+        this.#proceed(payload.length === 0);
+      });
+    }
+    if (this.#inFlight === 0 || hasTimedOut) for (const done of this.#waiting.splice(0)) done();
+  }
+}
 
 class Coordinates implements Layer {
   readonly #port: BuiltInPort;

@@ -4,7 +4,7 @@ import { ByteReader } from '../../../core/util/byte-reader.ts';
 import { textOf } from '../../../core/util/bytes.ts';
 import { NAME_BYTES_MAX } from '../../../core/wire/constants.ts';
 import { hmac } from '../../../core/wire/crypto.ts';
-import { idOf } from '../broadcast/id.ts';
+import { idOf } from '../broadcast/message.ts';
 import { FRAMES_MAX, LeafChannel } from './channel.ts';
 import {
   encodeFrame,

@@ -4,7 +4,7 @@ import { socketHost } from '../../../core/util/address.ts';
 import { BoundedMap } from '../../../core/util/bounded-map.ts';
 import { ByteReader } from '../../../core/util/byte-reader.ts';
 import { bytesOf, concatBytes } from '../../../core/util/bytes.ts';
-import { bootIdOf, countOf, idOf } from '../broadcast/id.ts';
+import { bootIdOf, countOf, idOf } from '../broadcast/message.ts';
 import type { Tally } from '../broadcast/tally.ts';
 import { type AnyCommand, type Command, refuseCommand } from '../command.ts';
 import { type AttachedLeaf, AttachedLeaves } from './attached-leaves.ts';

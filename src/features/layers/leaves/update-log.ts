@@ -1,5 +1,5 @@
 import { Fifo } from '../../../core/util/fifo.ts';
-import { idOf } from '../broadcast/id.ts';
+import { idOf } from '../broadcast/message.ts';
 import { encodeFrame, FRAME, textField, words } from './message.ts';
 
 /** How many broadcasts are kept for leaves, and how many bytes they may have together. */

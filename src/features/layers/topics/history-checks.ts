@@ -1,7 +1,6 @@
 import { ByteReader } from '../../../core/util/byte-reader.ts';
 import { ByteWriter } from '../../../core/util/byte-writer.ts';
-import { bootIdOf, countOf, ID_BYTES, idOf } from '../broadcast/id.ts';
-import { KIND, REPORT_MS } from '../broadcast/message.ts';
+import { bootIdOf, countOf, ID_BYTES, idOf, KIND, REPORT_MS } from '../broadcast/message.ts';
 
 /**
  * A check lists messages that its receiver may lack. It begins like the tree's ack of a message that does not exist:

@@ -2,9 +2,9 @@ import { ByteWriter } from '../../../core/util/byte-writer.ts';
 import { bytesOf, latin1, textOf } from '../../../core/util/bytes.ts';
 import { MessageReader } from '../reconcile/codec.ts';
 import type { StateEntry } from '../reconcile/port.ts';
-import type { OwnRecords } from './own-records.ts';
 import { decodeValue, KEY_SPACE, parseKey, type RecordKey, recordKey } from './record.ts';
 import { KIND } from './record-table.ts';
+import type { OwnRecords } from './restamper.ts';
 
 /**
  * A counter is folded (see CounterFolds) only when at least this many of its parts have not been written for the

@@ -1,10 +1,18 @@
-import type { StateEntry } from '../reconcile/port.ts';
-import { compareStamps, type Stamp } from './clock.ts';
-import type { OwnRecords } from './own-records.ts';
+import type { ReconcileStore, StateEntry } from '../reconcile/port.ts';
+import { compareStamps, type HybridClock, type Stamp } from './clock.ts';
 import type { OwnWriters } from './own-writers.ts';
 import { latestSeen } from './precedence.ts';
-import { copyEntry, decodeValue, mayWrite, nodeOf, parseKey, type RecordKey } from './record.ts';
-import { KIND } from './record-table.ts';
+import {
+  copyEntry,
+  decodeValue,
+  mayWrite,
+  nodeOf,
+  parseKey,
+  type RecordKey,
+  type RecordValue,
+  type Space,
+} from './record.ts';
+import { KIND, type RecordTable } from './record-table.ts';
 
 /**
  * How long we wait for a record's writer to correct its timestamp before we do so ourselves, ms. We may hold an
@@ -12,6 +20,22 @@ import { KIND } from './record-table.ts';
  * gives the latest version time to reach us.
  */
 const WRITER_FIRST_MS = 10_000;
+
+/** The part of a MapStore that is needed by the components that rewrite this node's own records. */
+export interface OwnRecords extends Pick<ReconcileStore, 'apply'> {
+  readonly node: string;
+  readonly wallMs: number;
+  readonly clock: HybridClock;
+  readonly table: RecordTable;
+  all(): Iterable<number>;
+  group(space: Space, group: Uint8Array): number[];
+  groupsOf(space: Space): Uint8Array[];
+  read(slot: number): StateEntry;
+  valueAt(slot: number): RecordValue | undefined;
+  nextWrite(space: Space): { readonly writer: string; readonly sequence: number };
+  overwrite(key: Uint8Array, payload: Uint8Array): void;
+  rewrite(slot: number, stamp?: Stamp): void;
+}
 
 /**
  * Keeps a node's writes from being lost when its time jumps. A record with a wrong timestamp would be refused by other

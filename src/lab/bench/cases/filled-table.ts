@@ -1,11 +1,10 @@
 import type { Backend } from '../../../core/kernels/backend.ts';
-import type { Interner, MemberTable } from '../../../core/kernels/contract.ts';
-import { MERGE_FLAG, type PacketCodec } from '../../../core/kernels/contract.ts';
+import { type Interner, MERGE_FLAG, type MemberTable, type PacketCodec } from '../../../core/kernels/contract.ts';
 import { CODEC } from '../../../core/kernels/layout.ts';
 import { bytesOf } from '../../../core/util/bytes.ts';
 import { STATUS } from '../../../core/wire/constants.ts';
 import { encodeNodeState } from '../../../core/wire/messages.ts';
-import { memberName, VSN } from './messages.ts';
+import { memberName, VSN } from './packet-codec.ts';
 
 /** The most bytes of a node state here. */
 export const STATE_BYTES = 160;

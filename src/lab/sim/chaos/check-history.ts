@@ -7,7 +7,7 @@ import {
   nameOf,
   type ProcessId,
   type View,
-} from './history.ts';
+} from './program.ts';
 import { agreementProblem } from './views.ts';
 
 /** Errors with which a call may reject while members fail. Any call may reject because its member stops. */

@@ -1,5 +1,5 @@
 import { checkHistory } from './check-history.ts';
-import { type CallId, type Entry, nameOf, type ProcessId, type View } from './history.ts';
+import { type CallId, type Entry, nameOf, type ProcessId, type View } from './program.ts';
 import { type NetworkFaults, type Placement, splitOff, type Testbed } from './testbed.ts';
 import { agreementProblem, membershipProblem } from './views.ts';
 import { Workload } from './workload.ts';

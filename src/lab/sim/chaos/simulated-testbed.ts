@@ -1,8 +1,7 @@
 import { keyArgument } from '../../../cluster/input/arguments.ts';
 import { Keyring } from '../../../core/wire/keyring.ts';
 import type { Simulation } from '../simulation.ts';
-import type { ProcessId, Report, View } from './history.ts';
-import { type Operation, Program } from './program.ts';
+import { type Operation, type ProcessId, Program, type Report, type View } from './program.ts';
 import type { NetworkFaults, Placement, Testbed } from './testbed.ts';
 
 /** Time between the starts of two processes, ms. */

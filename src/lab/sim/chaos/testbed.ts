@@ -1,5 +1,4 @@
-import type { ProcessId, Report, View } from './history.ts';
-import type { Operation } from './program.ts';
+import type { Operation, ProcessId, Report, View } from './program.ts';
 
 /** Where a member runs. */
 export interface Placement {

@@ -1,4 +1,4 @@
-import { nameOf, type View } from './history.ts';
+import { nameOf, type View } from './program.ts';
 
 /** Maximum number of differing items that the description of a problem lists. */
 const NAMED_MAX = 3;

@@ -1,6 +1,5 @@
 import { Prng } from '../../../core/util/prng.ts';
-import { type CallId, DELETED, nameOf, type ProcessId } from './history.ts';
-import type { Operation } from './program.ts';
+import { type CallId, DELETED, nameOf, type Operation, type ProcessId } from './program.ts';
 
 /**
  * The sizes from which a broadcast's size is drawn. All fit into one packet except the last, which is sent in parts.

@@ -8,6 +8,7 @@ import type {
   RuntimeSink,
 } from '../../../cluster/bridge/bridge.ts';
 import { Cluster } from '../../../cluster/cluster.ts';
+import { parseHostPort } from '../../../cluster/input/resolve.ts';
 import type { SharedTableReader } from '../../../cluster/members/shared-table.ts';
 import { RuntimeCore } from '../../../cluster/runtime/core.ts';
 import { runMapCommands } from '../../../cluster/runtime/map-commands.ts';
@@ -16,8 +17,10 @@ import type { LinkCommand } from '../../../core/calls/link-port.ts';
 import { HandedLinks, type Handover } from '../../../core/driver/links/handed-links.ts';
 import type { LinkStream } from '../../../core/driver/links/peer-link.ts';
 import type { NodeDriver } from '../../../core/driver/node-driver.ts';
+import type { ResolvedSeeds } from '../../../core/driver/seed-watch.ts';
 import type { GossipEvent, MemberInfo } from '../../../core/protocol/base/types.ts';
 import type { StreamConnection } from '../../../core/transport/stream-connection.ts';
+import { type Address, parseIp, sameEndpoint } from '../../../core/util/address.ts';
 import { STATUS } from '../../../core/wire/constants.ts';
 import { systemNonces } from '../../../core/wire/crypto.ts';
 import type { MapCommand } from '../../../features/layers/maps.ts';
@@ -26,7 +29,6 @@ import { retransmitAfterCuts } from '../network/streams.ts';
 import type { NodeEnvironment } from './node-environment.ts';
 import type { SimMaps } from './sim-maps.ts';
 import type { SimNode } from './sim-node.ts';
-import { resolveSeeds } from './sim-seeds.ts';
 
 /** Duration of a call that does not leave the process, ms. */
 const LOCAL_CALL_MS = 0.1;
@@ -239,4 +241,24 @@ export class SimBridge implements Bridge {
     this.#core.stop();
     this.#environment.stop();
   }
+}
+
+/**
+ * Resolves seeds for the node at `self`. They are names or addresses of nodes: a simulation has no other host
+ * names.
+ */
+export function resolveSeeds(
+  seeds: readonly string[],
+  self: Address,
+  addressOf: (name: string) => Address | undefined,
+): ResolvedSeeds {
+  const problems: string[] = [];
+  const addresses: Address[] = [];
+  for (const seed of seeds) {
+    const { host, port } = parseHostPort(seed, self.port, 'seeds');
+    const ip = addressOf(host)?.ip ?? parseIp(host);
+    if (ip) addresses.push({ ip, port });
+    else problems.push(`seeds: no node of the simulation has the name ${JSON.stringify(host)}`);
+  }
+  return { others: addresses.filter((address) => !sameEndpoint(address, self)), found: addresses.length, problems };
 }

@@ -4,8 +4,7 @@ import { ChaosRun, MERGE_MS, REPAIR_MS } from '../chaos/run.ts';
 import { describeSchedule, drawSchedule, playSchedule, type Scale } from '../chaos/schedule.ts';
 import { SimulatedTestbed } from '../chaos/simulated-testbed.ts';
 import { checkIdleAsync } from './idle.ts';
-import type { TrialOptions, TrialReport } from './play.ts';
-import { stage } from './play.ts';
+import { stage, type TrialOptions, type TrialReport } from './play.ts';
 
 const MINUTE_MS = 60_000;
 

@@ -2,7 +2,7 @@ import { SEED_WATCHERS } from '../../../core/driver/seed-watch.ts';
 import { asIs, defined, type Overrides, readOptions } from '../../../core/util/options.ts';
 import { Prng } from '../../../core/util/prng.ts';
 import { STATUS } from '../../../core/wire/constants.ts';
-import { MajorityChecker } from '../checkers/majority.ts';
+import { MajorityChecker } from '../checkers/deaths.ts';
 import type { SimNode } from '../node/sim-node.ts';
 import type { Simulation } from '../simulation.ts';
 import { checkIdleAsync, relayMessages } from './idle.ts';

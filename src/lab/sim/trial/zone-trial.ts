@@ -7,8 +7,7 @@ import { zoneTags } from '../../../core/wire/zone.ts';
 import type { Rule } from '../network/network.ts';
 import type { Simulation } from '../simulation.ts';
 import { type IdleBudget, relayMessages } from './idle.ts';
-import type { TrialOptions, TrialReport } from './play.ts';
-import { type Playable, play } from './play.ts';
+import { type Playable, play, type TrialOptions, type TrialReport } from './play.ts';
 
 /** Faults are injected during the first phase of a trial, which lasts SAFETY_MS. One may begin every STEP_MS. */
 const SAFETY_MS = 60_000;

@@ -4,7 +4,7 @@ import {
   ALL_LEAVES_SERVICES_MAX,
   LEAF_SERVICES_MAX,
   LeafServices,
-} from '../../../../src/cluster/api/calls/leaf-services.ts';
+} from '../../../../src/cluster/api/calls/leaf-request-handler.ts';
 import type { Registry } from '../../../../src/features/registry/registry.ts';
 import type { ServiceStatus } from '../../../../src/features/registry/types.ts';
 import { Simulation } from '../../../../src/lab/sim/index.ts';

@@ -1,6 +1,6 @@
 // The events of a map add up to its state.
 import { describe, expect, it } from 'vitest';
-import { memberAt } from '../../../../src/cluster/events/member-at-event.ts';
+import { memberAt } from '../../../../src/cluster/events/dispatch.ts';
 import { bytesOf } from '../../../../src/core/util/bytes.ts';
 import { STATUS } from '../../../../src/core/wire/constants.ts';
 import { LONG } from '../../../helpers/long.ts';

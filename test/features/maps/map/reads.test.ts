@@ -2,7 +2,7 @@
 import { expect, it, vi } from 'vitest';
 import { concatBytes } from '../../../../src/core/util/bytes.ts';
 import { Prng } from '../../../../src/core/util/prng.ts';
-import { SortedKeys } from '../../../../src/features/maps/reads/sorted-keys.ts';
+import { SortedKeys } from '../../../../src/features/maps/reads/key-index.ts';
 import { Replicator } from '../../../../src/features/maps/replicator.ts';
 import { LONG, LONG_SWEEP } from '../../../helpers/long.ts';
 import { sweep } from '../../../helpers/sweep.ts';

@@ -1,7 +1,6 @@
 import { expect, it } from 'vitest';
 import { Prng } from '../../../../src/core/util/prng.ts';
-import { PeerSet } from '../../../../src/features/maps/replication/peers/peer-set.ts';
-import { ReplicaPeers } from '../../../../src/features/maps/replication/peers/replica-peers.ts';
+import { PeerSet, ReplicaPeers } from '../../../../src/features/maps/replication/peers/replica-peers.ts';
 
 it('each name is drawn once per round, also when names come and go during the round', () => {
   const prng = new Prng(1);
