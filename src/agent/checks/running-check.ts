@@ -107,7 +107,7 @@ export class RunningCheck {
   readonly definition: CheckDefinition;
   readonly #host: CheckHost;
   readonly #probes: Probes;
-  #status: CheckStatus;
+  status: CheckStatus;
   output: string;
   #successes = 0;
   #failures = 0;
@@ -124,16 +124,12 @@ export class RunningCheck {
   constructor(definition: CheckDefinition, host: CheckHost, before?: RunningCheck) {
     this.definition = definition;
     this.#host = host;
-    this.#status = before?.status ?? definition.status;
+    this.status = before?.status ?? definition.status;
     this.output = before?.output ?? '';
     if (before) [this.#failures, this.#isUnconfirmed] = [before.#failures, before.#isUnconfirmed];
     const slots = definition.way.type === 'script' ? host.scripts : host.connections;
     this.#probes = new Probes(host.clock, slots, definition.timeoutMs);
     this.#reportedMs = host.clock.now();
-  }
-
-  get status(): CheckStatus {
-    return this.#status;
   }
 
   /** When the status was last reported, ms since 1970. */
@@ -148,8 +144,8 @@ export class RunningCheck {
    */
   start(saved?: SavedCheck): void {
     const { way } = this.definition;
-    if (saved && way.type !== 'ttl' && this.#status !== 'critical') {
-      this.#status = 'critical';
+    if (saved && way.type !== 'ttl' && this.status !== 'critical') {
+      this.status = 'critical';
       this.#isUnconfirmed = true;
     }
     this.#watchCritical();
@@ -226,21 +222,21 @@ export class RunningCheck {
       if (this.#isUnconfirmed) this.#successes = successBeforePassing;
       this.#isUnconfirmed = false;
       this.#failures = 0;
-      this.#set(++this.#successes >= successBeforePassing ? status : this.#status, output);
+      this.#set(++this.#successes >= successBeforePassing ? status : this.status, output);
       return;
     }
     this.#successes = 0;
     this.#failures++;
     this.#isUnconfirmed &&= this.#failures < failuresBeforeCritical;
     if (this.#failures >= failuresBeforeCritical) this.#set('critical', output);
-    else if (this.#status === 'passing' && this.#failures >= failuresBeforeWarning) this.#set('warning', output);
-    else this.#set(this.#status, output);
+    else if (this.status === 'passing' && this.#failures >= failuresBeforeWarning) this.#set('warning', output);
+    else this.#set(this.status, output);
   }
 
   #set(status: CheckStatus, output: string): void {
-    const [isNew, hasNewOutput] = [status !== this.#status, output !== this.output];
+    const [isNew, hasNewOutput] = [status !== this.status, output !== this.output];
     this.output = output;
-    this.#status = status;
+    this.status = status;
     if (isNew) this.#watchCritical();
     this.#host.changed(this, isNew, hasNewOutput);
   }
@@ -248,7 +244,7 @@ export class RunningCheck {
   #watchCritical(): void {
     const { deregisterAfterMs } = this.definition;
     this.#forgetGivingUp();
-    if (this.#status === 'critical' && deregisterAfterMs > 0)
+    if (this.status === 'critical' && deregisterAfterMs > 0)
       this.#forgetGivingUp = this.#host.clock.after(deregisterAfterMs, () => this.#host.givenUp(this));
   }
 
@@ -259,7 +255,7 @@ export class RunningCheck {
   #expire(ttlMs: number): void {
     const leftMs = this.#reportedMs + ttlMs - this.#host.clock.now();
     // A check that was reported as critical keeps the reason that its program has given.
-    if (leftMs <= 0 && (this.#status !== 'critical' || this.output === ''))
+    if (leftMs <= 0 && (this.status !== 'critical' || this.output === ''))
       this.#set('critical', `nobody reported within ${ttlMs / 1000} s`);
     this.#forgetNext = this.#host.clock.after(leftMs > 0 ? leftMs : ttlMs, () => this.#expire(ttlMs));
   }

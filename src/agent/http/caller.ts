@@ -7,26 +7,22 @@ const nothing = (): void => undefined;
 export class HttpCaller {
   /** Called when the client disconnects before it has its answer. Only one listener is supported. */
   onGone: () => void = nothing;
-  #hasGone = false;
+  hasGone = false;
   #gone: AbortController | undefined;
-
-  get hasGone(): boolean {
-    return this.#hasGone;
-  }
 
   /** Aborted when the client has gone. */
   get signal(): AbortSignal {
     if (!this.#gone) {
       this.#gone = new AbortController();
-      if (this.#hasGone) this.#abort();
+      if (this.hasGone) this.#abort();
     }
     return this.#gone.signal;
   }
 
   /** Called by the server when the client has disconnected. */
   leave(): void {
-    if (this.#hasGone) return;
-    this.#hasGone = true;
+    if (this.hasGone) return;
+    this.hasGone = true;
     this.#abort();
     this.onGone();
   }

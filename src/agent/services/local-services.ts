@@ -62,7 +62,8 @@ export class LocalServices {
   #file: SavedFile | undefined;
   #onReport: (() => void) | undefined;
   readonly #outputFollowers: ((serviceId: string) => void)[] = [];
-  #revision = 0;
+  /** Grows with every change of which follow() or followOutputs() tells. */
+  revision = 0;
 
   constructor(cluster: Cluster, log: AgentLog, clock: Clock) {
     this.#cluster = cluster;
@@ -72,11 +73,6 @@ export class LocalServices {
       changed: (check, isNew, hasNewOutput) => this.#onResult(check, isNew, hasNewOutput),
       givenUp: (check) => this.#giveUp(check),
     });
-  }
-
-  /** Grows with every change of which follow() or followOutputs() tells. */
-  get revision(): number {
-    return this.#revision;
   }
 
   /** Calls `listener` for every change of a definition or a status. The id is '' for a check of the whole member. */
@@ -242,7 +238,7 @@ export class LocalServices {
   }
 
   #notify(serviceId: string, followers = this.#followers): void {
-    this.#revision++;
+    this.revision++;
     for (const follower of followers) follower(serviceId);
   }
 

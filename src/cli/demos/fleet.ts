@@ -51,7 +51,8 @@ export class Fleet {
   readonly #listeners = new Set<FleetListener>();
   readonly #running = new Set<string>();
   #port = 0;
-  #udp: 'dgram' | 'batched' | undefined;
+  /** The kind of UDP sockets that the nodes use. */
+  udp: 'dgram' | 'batched' | undefined;
   /** True on systems with only the address 127.0.0.1 (macOS). Then each node has its own port. */
   #oneAddress = false;
 
@@ -127,11 +128,6 @@ export class Fleet {
     return this.#running.has(name);
   }
 
-  /** The kind of UDP sockets that the nodes use. */
-  get udp(): 'dgram' | 'batched' | undefined {
-    return this.#udp;
-  }
-
   get running(): FleetNode[] {
     return this.nodes.filter((node) => !node.cluster.isStopped);
   }
@@ -181,7 +177,7 @@ export class Fleet {
     const { host, port } = this.#hostPort(index);
     const ip = Uint8Array.from(host.split('.').map(Number));
     const transport = new NetTransport({ bind: { ip, port }, udp: this.#options.udp ?? 'auto' });
-    this.#udp = transport.udp;
+    this.udp = transport.udp;
     return transport;
   }
 

@@ -36,15 +36,11 @@ export class StreamBudget {
   readonly #entries = new Set<Entry>();
   /** For each answer: how many streams hold it. */
   readonly #holders = new Map<Uint8Array, number>();
-  #bytes = 0;
+  /** Bytes of all streams. */
+  bytes = 0;
 
   constructor(bytesMax = STREAM_BYTES_MAX) {
     this.#bytesMax = bytesMax;
-  }
-
-  /** Bytes of all streams. */
-  get bytes(): number {
-    return this.#bytes;
   }
 
   /**
@@ -57,7 +53,7 @@ export class StreamBudget {
     return {
       hold: (bytes, isFixed) => {
         if (!this.#entries.has(entry)) return;
-        this.#bytes += bytes - entry.bytes;
+        this.bytes += bytes - entry.bytes;
         entry.bytes = bytes;
         entry.isFixed = isFixed;
         this.#keepBound();
@@ -77,19 +73,19 @@ export class StreamBudget {
     if (answer !== undefined) {
       const holders = this.#holders.get(answer) ?? 0;
       this.#holders.set(answer, holders + 1);
-      if (holders === 0) this.#bytes += answer.length;
+      if (holders === 0) this.bytes += answer.length;
     }
     if (old === undefined) return;
     const left = (this.#holders.get(old) as number) - 1;
     if (left > 0) this.#holders.set(old, left);
     else {
       this.#holders.delete(old);
-      this.#bytes -= old.length;
+      this.bytes -= old.length;
     }
   }
 
   #keepBound(): void {
-    while (this.#bytes > this.#bytesMax && this.#refuseOne()) {}
+    while (this.bytes > this.#bytesMax && this.#refuseOne()) {}
   }
 
   /** Memory of one stream, with its share of an answer that several streams hold. */
@@ -121,7 +117,7 @@ export class StreamBudget {
 
   #remove(entry: Entry): void {
     if (!this.#entries.delete(entry)) return;
-    this.#bytes -= entry.bytes;
+    this.bytes -= entry.bytes;
     this.#setAnswer(entry, undefined);
   }
 }

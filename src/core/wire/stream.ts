@@ -51,14 +51,10 @@ class Pieces {
   /** Bytes that have arrived. */
   #arrived = 0;
   /** Bytes that are allocated for the pieces. */
-  #taken = 0;
+  takenBytes = 0;
 
   constructor(length: number) {
     this.length = length;
-  }
-
-  get takenBytes(): number {
-    return this.#taken;
   }
 
   get isComplete(): boolean {
@@ -68,13 +64,13 @@ class Pieces {
   /** Adds the next bytes; surplus bytes are ignored. */
   add(chunk: Uint8Array): void {
     for (let at = 0; at < chunk.length && !this.isComplete; ) {
-      if (this.#arrived === this.#taken) {
-        const size = Math.min(PIECE_BYTES_MAX, Math.max(PIECE_BYTES_MIN, this.#arrived), this.length - this.#taken);
+      if (this.#arrived === this.takenBytes) {
+        const size = Math.min(PIECE_BYTES_MAX, Math.max(PIECE_BYTES_MIN, this.#arrived), this.length - this.takenBytes);
         this.parts.push(new Uint8Array(size));
-        this.#taken += size;
+        this.takenBytes += size;
       }
       const piece = this.parts.at(-1) as Uint8Array;
-      const free = this.#taken - this.#arrived;
+      const free = this.takenBytes - this.#arrived;
       const bytes = chunk.subarray(at, at + free);
       piece.set(bytes, piece.length - free);
       at += bytes.length;

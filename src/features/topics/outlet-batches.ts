@@ -28,9 +28,11 @@ interface Written {
  */
 export class OutletBatches {
   readonly #publisher: { readonly serial: number };
-  #gap: Gap | undefined;
+  /** The gap that no link has carried yet. */
+  gap: Gap | undefined;
   #written: Written | undefined;
-  #lastRouted = 0;
+  /** The last queued batch that the member is known to subscribe to; 0 when there was none. */
+  lastRouted = 0;
   /** The last batch before the member's latest record, if it was routed then. */
   #lastHeard = NONE;
 
@@ -39,18 +41,8 @@ export class OutletBatches {
     this.#publisher = publisher;
   }
 
-  /** The gap that no link has carried yet. */
-  get gap(): Gap | undefined {
-    return this.#gap;
-  }
-
   get written(): Readonly<Pick<Written, 'first' | 'last'>> | undefined {
     return this.#written;
-  }
-
-  /** The last queued batch that the member is known to subscribe to; 0 when there was none. */
-  get lastRouted(): number {
-    return this.#lastRouted;
   }
 
   /** The first batch that has begun since the latest record of a routed member, or NONE. */
@@ -60,7 +52,7 @@ export class OutletBatches {
 
   noteRouted(serial: number): void {
     assert(this.#hasBegun(serial), 'a routed batch has begun');
-    this.#lastRouted = serial;
+    this.lastRouted = serial;
   }
 
   noteHeard(isRouted: boolean): void {
@@ -102,11 +94,11 @@ export class OutletBatches {
   /** Opens a gap at `serial`. An open gap keeps its start, if that is earlier. */
   widenGap(serial: number, batches: LastBatches): void {
     assert(serial === 0 || this.#hasBegun(serial), 'a gap starts at a batch that has begun');
-    this.#gap = { serial: Math.min(serial, this.#gap?.serial ?? NONE), batches, isNoticed: false };
+    this.gap = { serial: Math.min(serial, this.gap?.serial ?? NONE), batches, isNoticed: false };
   }
 
   clearGap(): void {
-    this.#gap = undefined;
+    this.gap = undefined;
   }
 
   #hasBegun(serial: number): boolean {

@@ -31,7 +31,7 @@ export class MemberCalls {
   #calls: Calls | undefined;
   /** Events that wait until the program has had the chance to set its handlers. */
   #held: (readonly LinkEvent[])[] | undefined = [];
-  #isStopped = false;
+  isStopped = false;
 
   constructor(port: MemberCallsPort) {
     this.#port = port;
@@ -49,7 +49,7 @@ export class MemberCalls {
 
   receive(events: readonly LinkEvent[]): void {
     if (this.#held) this.#held.push(events);
-    else if (!this.#isStopped) this.calls.receive(events);
+    else if (!this.isStopped) this.calls.receive(events);
   }
 
   /** Calls `run` as soon as the running task has ended. */
@@ -71,7 +71,7 @@ export class MemberCalls {
 
   renewLeases(request: LeaseRequest): void {
     // Errors are ignored, because the call fails only when the node has stopped.
-    if (!this.#isStopped)
+    if (!this.isStopped)
       this.#port
         .bridge()
         .call('renewLeases', request)
@@ -88,7 +88,7 @@ export class MemberCalls {
 
   /** True when a link may be opened: this node is running, and the name belongs to a living hearsay member. */
   mayReach(name: string): boolean {
-    const member = this.#isStopped ? undefined : this.#port.member(name);
+    const member = this.isStopped ? undefined : this.#port.member(name);
     return member?.extended === true && (member.status === 'alive' || member.status === 'suspect');
   }
 
@@ -127,12 +127,8 @@ export class MemberCalls {
     return this.#calls?.goodbye(Math.min(GOODBYE_MS, timeoutMs || GOODBYE_MS));
   }
 
-  get isStopped(): boolean {
-    return this.#isStopped;
-  }
-
   stop(): void {
-    this.#isStopped = true;
+    this.isStopped = true;
     this.#calls?.stop();
   }
 

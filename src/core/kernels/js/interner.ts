@@ -58,11 +58,11 @@ export function murmur3(bytes: Uint8Array, at: number, length: number, seed: num
 /** The TypeScript twin of the interner. native/kernels/interner.hpp follows it byte for byte. */
 export class JsInterner implements Interner {
   readonly backend = 'js';
-  #arena!: Arena;
-  #u8!: Uint8Array;
-  #u32!: Uint32Array;
+  arena!: Arena;
+  u8!: Uint8Array;
+  u32!: Uint32Array;
   #heap!: BlockHeap;
-  #capacity = 0;
+  capacity = 0;
   #bucketMask = 0;
   #entries = 0;
   #heapOffset = 0;
@@ -75,32 +75,19 @@ export class JsInterner implements Interner {
     this.setArena(arena);
   }
 
-  get arena(): Arena {
-    return this.#arena;
-  }
-  get u8(): Uint8Array {
-    return this.#u8;
-  }
-  get u32(): Uint32Array {
-    return this.#u32;
-  }
-  get capacity(): number {
-    return this.#capacity;
-  }
-
   setArena(arena: Arena): void {
     const sections = internerSections(arena);
-    this.#arena = arena;
-    this.#u8 = new Uint8Array(arena);
-    this.#u32 = new Uint32Array(arena, 0, arena.byteLength >>> 2);
-    this.#capacity = sections.capacity;
+    this.arena = arena;
+    this.u8 = new Uint8Array(arena);
+    this.u32 = new Uint32Array(arena, 0, arena.byteLength >>> 2);
+    this.capacity = sections.capacity;
     this.#bucketMask = sections.bucketCount - 1;
     this.#entries = sections.entriesOffset >>> 2;
     this.#heapOffset = sections.heapOffset;
     this.#heapBytes = sections.heapBytes;
     this.#heap = new BlockHeap(
-      this.#u8,
-      this.#u32,
+      this.u8,
+      this.u32,
       INTERNER.headsOffset,
       INTERNER.heapTop,
       sections.heapOffset,
@@ -119,7 +106,7 @@ export class JsInterner implements Interner {
   /** Like intern(), for a range of `bytes`. It saves the caller from creating a subarray. */
   internAt(bytes: Uint8Array, at: number, length: number): number {
     if (length > BLOCK_BYTES_MAX) return 0;
-    const u32 = this.#u32;
+    const u32 = this.u32;
     const hash = murmur3(bytes, at, length, u32[HASH_SEED] as number);
     const known = this.#search(bytes, at, length, hash);
     if (known !== 0) {
@@ -130,8 +117,8 @@ export class JsInterner implements Interner {
     const bucket = BUCKETS + (hash & this.#bucketMask);
     const freeId = u32[FREE_ID] as number;
     let id = 0;
-    if (freeId !== 0 && freeId <= this.#capacity) id = freeId;
-    else if ((u32[ID_TOP] as number) < this.#capacity) id = (u32[ID_TOP] as number) + 1;
+    if (freeId !== 0 && freeId <= this.capacity) id = freeId;
+    else if ((u32[ID_TOP] as number) < this.capacity) id = (u32[ID_TOP] as number) + 1;
     if (id === 0) return 0;
     const offset = this.#heap.alloc(length);
     if (offset < 0) return 0;
@@ -146,14 +133,14 @@ export class JsInterner implements Interner {
     u32[bucket] = id;
     u32[LIVE] = (u32[LIVE] as number) + 1;
     const to = this.#heapOffset + offset;
-    const u8 = this.#u8;
+    const u8 = this.u8;
     for (let i = 0; i < length; i++) u8[to + i] = bytes[at + i] as number;
     return id;
   }
 
   lookupAt(bytes: Uint8Array, at: number, length: number): number {
     if (length > BLOCK_BYTES_MAX) return 0;
-    return this.#search(bytes, at, length, murmur3(bytes, at, length, this.#u32[HASH_SEED] as number));
+    return this.#search(bytes, at, length, murmur3(bytes, at, length, this.u32[HASH_SEED] as number));
   }
 
   retain(id: number): void {
@@ -161,12 +148,12 @@ export class JsInterner implements Interner {
     const refs = this.#entries + (id - 1) * STRIDE + REFS;
     // A reference count that reaches its maximum stays there. The string is then never freed, which wastes memory; but
     // its id is never reused too early.
-    if (this.#u32[refs] !== 0xffffffff) this.#u32[refs] = (this.#u32[refs] as number) + 1;
+    if (this.u32[refs] !== 0xffffffff) this.u32[refs] = (this.u32[refs] as number) + 1;
   }
 
   release(id: number): void {
     if (!this.#isUsed(id)) return;
-    const u32 = this.#u32;
+    const u32 = this.u32;
     const entry = this.#entries + (id - 1) * STRIDE;
     const refs = u32[entry + REFS] as number;
     if (refs === 0xffffffff) return;
@@ -180,7 +167,7 @@ export class JsInterner implements Interner {
         u32[link] = u32[entry + NEXT] as number;
         break;
       }
-      if (next === 0 || next > this.#capacity) break;
+      if (next === 0 || next > this.capacity) break;
       link = this.#entries + (next - 1) * STRIDE + NEXT;
     }
     this.#heap.free(u32[entry + OFFSET] as number, u32[entry + LENGTH] as number);
@@ -197,22 +184,22 @@ export class JsInterner implements Interner {
 
   bytes(id: number): Uint8Array {
     const offset = this.offsetOf(id);
-    return this.#u8.subarray(offset, offset + this.lengthOf(id));
+    return this.u8.subarray(offset, offset + this.lengthOf(id));
   }
 
   /** Absolute offset in `u8` of the string with this id; 0 when the id is not in use. */
   offsetOf(id: number): number {
-    return this.#isUsed(id) ? this.#heapOffset + (this.#u32[this.#entries + (id - 1) * STRIDE + OFFSET] as number) : 0;
+    return this.#isUsed(id) ? this.#heapOffset + (this.u32[this.#entries + (id - 1) * STRIDE + OFFSET] as number) : 0;
   }
 
   /** Length in bytes of the string with this id; 0 when the id is not in use. */
   lengthOf(id: number): number {
-    return this.#isUsed(id) ? (this.#u32[this.#entries + (id - 1) * STRIDE + LENGTH] as number) : 0;
+    return this.#isUsed(id) ? (this.u32[this.#entries + (id - 1) * STRIDE + LENGTH] as number) : 0;
   }
 
   /** Sets the key of hash64(): four words. Hashes that were calculated with another key become invalid. */
   setHashKey(key: ArrayLike<number>): void {
-    const u32 = this.#u32;
+    const u32 = this.u32;
     const epoch = u32[HASH_EPOCH] as number;
     let isSame = epoch !== 0;
     for (let i = 0; i < 4; i++) if (u32[HASH_KEY + i] !== key[i]) isSame = false;
@@ -233,7 +220,7 @@ export class JsInterner implements Interner {
       out.high = 0;
       return;
     }
-    const u32 = this.#u32;
+    const u32 = this.u32;
     const entry = this.#entries + (id - 1) * STRIDE;
     if (u32[entry + ENTRY_EPOCH] === u32[HASH_EPOCH]) {
       out.low = u32[entry + HASH_LOW] as number;
@@ -241,7 +228,7 @@ export class JsInterner implements Interner {
       return;
     }
     const key = u32.subarray(HASH_KEY, HASH_KEY + 4);
-    out.siphash24(this.#u8, this.#heapOffset + (u32[entry + OFFSET] as number), u32[entry + LENGTH] as number, key);
+    out.siphash24(this.u8, this.#heapOffset + (u32[entry + OFFSET] as number), u32[entry + LENGTH] as number, key);
     u32[entry + HASH_LOW] = out.low;
     u32[entry + HASH_LOW + 1] = out.high;
     u32[entry + ENTRY_EPOCH] = u32[HASH_EPOCH] as number;
@@ -249,18 +236,18 @@ export class JsInterner implements Interner {
 
   /** True when the id is in use and its bytes are inside the heap section. */
   #isUsed(id: number): boolean {
-    if (!(id >= 1 && id <= this.#capacity)) return false;
+    if (!(id >= 1 && id <= this.capacity)) return false;
     const entry = this.#entries + (id - 1) * STRIDE;
-    if (this.#u32[entry + REFS] === 0) return false;
-    return (this.#u32[entry + OFFSET] as number) + (this.#u32[entry + LENGTH] as number) <= this.#heapBytes;
+    if (this.u32[entry + REFS] === 0) return false;
+    return (this.u32[entry + OFFSET] as number) + (this.u32[entry + LENGTH] as number) <= this.#heapBytes;
   }
 
   #search(bytes: Uint8Array, at: number, length: number, hash: number): number {
-    const u32 = this.#u32;
-    const u8 = this.#u8;
+    const u32 = this.u32;
+    const u8 = this.u8;
     let id = u32[BUCKETS + (hash & this.#bucketMask)] as number;
     let steps = 0;
-    for (; id !== 0 && id <= this.#capacity && steps < CHAIN_MAX; steps++) {
+    for (; id !== 0 && id <= this.capacity && steps < CHAIN_MAX; steps++) {
       const entry = this.#entries + (id - 1) * STRIDE;
       if (u32[entry + HASH] === hash && u32[entry + LENGTH] === length && this.#isUsed(id)) {
         const from = this.#heapOffset + (u32[entry + OFFSET] as number);

@@ -39,15 +39,11 @@ export class Assembly {
   readonly #finished = new BoundedMap<string, Finished>(ASSEMBLIES_MAX);
   readonly #onGivenUp: () => void;
   /** The total size of all unfinished messages. */
-  #bytes = 0;
+  bytes = 0;
 
   /** `onGivenUp` is called for each message that will never be whole. */
   constructor(onGivenUp: () => void) {
     this.#onGivenUp = onGivenUp;
-  }
-
-  get bytes(): number {
-    return this.#bytes;
   }
 
   /** When tick() is due. */
@@ -69,18 +65,18 @@ export class Assembly {
     };
     if (one.parts[index] !== undefined || size !== one.size) return undefined;
     this.#unfinished.delete(first);
-    while (this.#bytes + bytes.length > ASSEMBLY_BYTES_MAX || this.#unfinished.size >= ASSEMBLIES_MAX)
+    while (this.bytes + bytes.length > ASSEMBLY_BYTES_MAX || this.#unfinished.size >= ASSEMBLIES_MAX)
       this.#giveUp(this.#unfinished.keys().next().value as string);
     this.#unfinished.set(first, one);
     one.parts[index] = bytes;
     one.missing--;
     one.bytes += bytes.length;
     one.lastMs = nowMs;
-    this.#bytes += bytes.length;
+    this.bytes += bytes.length;
     if (one.missing === 0 || one.bytes >= COPIED_BYTES_MAX) copyParts(one);
     if (one.missing > 0) return undefined;
     this.#unfinished.delete(first);
-    this.#bytes -= one.bytes;
+    this.bytes -= one.bytes;
     this.#finished.set(first, {});
     return one.whole;
   }
@@ -103,7 +99,7 @@ export class Assembly {
   }
 
   #giveUp(id: string): void {
-    this.#bytes -= this.#unfinished.get(id)?.bytes ?? 0;
+    this.bytes -= this.#unfinished.get(id)?.bytes ?? 0;
     this.#unfinished.delete(id);
     this.#onGivenUp();
   }

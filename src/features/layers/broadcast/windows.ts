@@ -104,16 +104,12 @@ export const SILENT_MS = 3500;
  * transfer (timeouts.ts). And data is not retransmitted while its stream is open or after that stream has completed.
  */
 export class StreamWindow {
-  #limit = PARTS_FIRST * PART_BYTES;
+  limit = PARTS_FIRST * PART_BYTES;
   #bytes = 0;
   #shrunkMs = Number.NEGATIVE_INFINITY;
 
-  get limit(): number {
-    return this.#limit;
-  }
-
   hasCapacity(): boolean {
-    return this.#bytes < this.#limit;
+    return this.#bytes < this.limit;
   }
 
   take(sinceMs: number, length: number): Release {
@@ -122,14 +118,14 @@ export class StreamWindow {
     return (nowMs, isClean) => {
       // Grow the window only if at least half of it was in use. Otherwise a fast transfer says nothing about the
       // network's capacity.
-      const isUsed = 2 * this.#bytes >= this.#limit;
+      const isUsed = 2 * this.#bytes >= this.limit;
       this.#bytes -= bytes;
       assert(this.#bytes >= 0, 'a message leaves its window once');
       const tookMs = nowMs - sinceMs - (isClean ? 0 : SILENT_MS);
-      if (tookMs < FAST_MS && isUsed) this.#limit = Math.min(PARTS_MAX * PART_BYTES, this.#limit + bytes / 2);
+      if (tookMs < FAST_MS && isUsed) this.limit = Math.min(PARTS_MAX * PART_BYTES, this.limit + bytes / 2);
       // Ignore messages that were sent before the window last shrank, because they say nothing about its present size.
       else if (tookMs > SLOW_MS && sinceMs >= this.#shrunkMs) {
-        this.#limit = Math.max(MESSAGE_BYTES_MIN, this.#limit / 2);
+        this.limit = Math.max(MESSAGE_BYTES_MIN, this.limit / 2);
         this.#shrunkMs = nowMs;
       }
     };

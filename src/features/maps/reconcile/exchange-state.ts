@@ -35,10 +35,11 @@ export class ExchangeState {
   readonly budgetBytes: number;
   readonly #window: number;
   /** The sequence number of the next message, counting the messages of both sides. */
-  #step = 0;
+  step = 0;
   /** Number of consecutive messages from one side. */
   #row = 0;
-  #isStreaming = false;
+  /** True when our last message told the peer that we will send another one without waiting for its answer. */
+  isStreaming = false;
   isOver = false;
 
   constructor({ budgetBytes, window }: ConversationOptions) {
@@ -46,14 +47,9 @@ export class ExchangeState {
     this.#window = Math.min(WINDOW_MAX, window ?? WINDOW_DEFAULT);
   }
 
-  /** True when our last message told the peer that we will send another one without waiting for its answer. */
-  get isStreaming(): boolean {
-    return this.#isStreaming;
-  }
-
   /** Checks whether a message with this number is allowed now. Returns the problem, or undefined. */
   problemOf(step: number): Refused | undefined {
-    const isInTurn = !this.isOver && !this.#isStreaming && step === this.#step && this.#row < WINDOW_MAX;
+    const isInTurn = !this.isOver && !this.isStreaming && step === this.step && this.#row < WINDOW_MAX;
     return isInTurn ? undefined : REFUSED.outOfTurn;
   }
 
@@ -71,13 +67,8 @@ export class ExchangeState {
   countReceived(bytes: Uint8Array, isStream: boolean): void {
     this.stats.messagesReceived++;
     this.stats.bytesReceived += bytes.length;
-    this.#step++;
+    this.step++;
     this.#row = isStream ? this.#row + 1 : 0;
-  }
-
-  /** Number of the message that is about to be sent. */
-  get step(): number {
-    return this.#step;
   }
 
   /**
@@ -85,13 +76,13 @@ export class ExchangeState {
    * which requires `isWanted` and room in the window.
    */
   stream(isWanted: boolean): boolean {
-    this.#isStreaming = isWanted && this.#row + 1 < this.#window;
-    this.#row = this.#isStreaming ? this.#row + 1 : 0;
-    return this.#isStreaming;
+    this.isStreaming = isWanted && this.#row + 1 < this.#window;
+    this.#row = this.isStreaming ? this.#row + 1 : 0;
+    return this.isStreaming;
   }
 
   countSent(message: Uint8Array): Uint8Array {
-    this.#step++;
+    this.step++;
     this.stats.messagesSent++;
     this.stats.bytesSent += message.length;
     return message;

@@ -19,19 +19,11 @@ export class RecentList {
   #slots = new Uint32Array(CAPACITY_MIN);
   #stamps = new Float64Array(CAPACITY_MIN);
   #end = 0;
-  #length = 0;
+  length = 0;
   /** The present stamp of each slot, 0 = not in the list. */
   readonly #present: Float64Array[] = [];
-  #stamp = 0;
-
-  get length(): number {
-    return this.#length;
-  }
-
   /** Stamp of the newest change. Later changes have larger ones. */
-  get stamp(): number {
-    return this.#stamp;
-  }
+  stamp = 0;
 
   /** Moves a slot to the front. */
   touch(slot: number): void {
@@ -43,18 +35,18 @@ export class RecentList {
       this.#present[slot >>> PAGE_BITS] = page = larger;
     }
     if (this.#end === this.#slots.length) this.#compact();
-    this.#stamp++;
-    page[slot & PAGE_MASK] = this.#stamp;
+    this.stamp++;
+    page[slot & PAGE_MASK] = this.stamp;
     this.#slots[this.#end] = slot;
-    this.#stamps[this.#end++] = this.#stamp;
-    this.#length++;
+    this.#stamps[this.#end++] = this.stamp;
+    this.length++;
   }
 
   /** Removes a slot if it is in the list. */
   remove(slot: number): void {
     if (this.stampOf(slot) === 0) return;
     (this.#present[slot >>> PAGE_BITS] as Float64Array)[slot & PAGE_MASK] = 0;
-    this.#length--;
+    this.length--;
   }
 
   /** Calls `visit` with the slots whose stamp is below `before`, newest first, until it returns false. */
@@ -76,7 +68,7 @@ export class RecentList {
   #compact(): void {
     const slots = this.#slots;
     const stamps = this.#stamps;
-    if (2 * this.#length > slots.length) {
+    if (2 * this.length > slots.length) {
       this.#slots = new Uint32Array(2 * slots.length);
       this.#stamps = new Float64Array(2 * slots.length);
     }

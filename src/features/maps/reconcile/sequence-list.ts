@@ -22,18 +22,14 @@ export class SequenceList {
   #blocks = NO_BLOCKS;
   #onlySequence = 0;
   #onlySlot = -1;
-  #length = 0;
-
-  get length(): number {
-    return this.#length;
-  }
+  length = 0;
 
   /** Adds a sequence, or changes its slot. */
   set(sequence: number, slot: number): void {
-    if (this.#length === 0 || this.#onlySequence === sequence) {
+    if (this.length === 0 || this.#onlySequence === sequence) {
       this.#onlySequence = sequence;
       this.#onlySlot = slot;
-      this.#length = 1;
+      this.length = 1;
       return;
     }
     if (this.#onlySequence !== 0) {
@@ -60,14 +56,14 @@ export class SequenceList {
     }
     if (at === block.length) block.push(sequence, slot);
     else block.splice(at, 0, sequence, slot);
-    this.#length++;
+    this.length++;
   }
 
   /** Returns false when the sequence is not in the list. */
   delete(sequence: number): boolean {
     if (this.#isOnly(sequence)) {
       this.#onlySequence = 0;
-      this.#length = 0;
+      this.length = 0;
       return true;
     }
     const index = this.#blockOf(sequence);
@@ -79,7 +75,7 @@ export class SequenceList {
     for (let i = at + 2; i < block.length; i++) block[i - 2] = block[i] as number;
     block.pop();
     block.pop();
-    this.#length--;
+    this.length--;
     if (block.length === 0) this.#blocks.splice(index, 1);
     else if (!this.#merge(index) && index > 0) this.#merge(index - 1);
     return true;

@@ -80,7 +80,8 @@ export class ClusterClock {
   #sinceMs: number;
   /** True when the machine's clock has jumped since the last vote. */
   #hasJumped = false;
-  #isConfirmed = false;
+  /** True when other members have confirmed the time since the machine's clock last jumped. */
+  isConfirmed = false;
   /** True when we have accepted a jump of the machine's clock because no member answered. */
   #hasFollowed = false;
   #vote: Vote | undefined;
@@ -105,11 +106,6 @@ export class ClusterClock {
     return wallMs + this.#correctionMs;
   }
 
-  /** True when other members have confirmed the time since the machine's clock last jumped. */
-  get isConfirmed(): boolean {
-    return this.#isConfirmed;
-  }
-
   /** True while a vote runs, or is needed and about to begin. */
   get isVoting(): boolean {
     return this.#vote !== undefined || (this.#peers.size > 0 && !Number.isFinite(this.#votedMs));
@@ -130,7 +126,7 @@ export class ClusterClock {
     else {
       this.#peers.delete(name);
     }
-    if (hadNobody && !this.#isConfirmed) this.#voteAt(0);
+    if (hadNobody && !this.isConfirmed) this.#voteAt(0);
   }
 
   /**
@@ -181,7 +177,7 @@ export class ClusterClock {
   }
 
   #noteJump(jumpMs: number): void {
-    this.#isConfirmed = false;
+    this.isConfirmed = false;
     this.#correctionMs -= jumpMs;
     this.#port.doubted();
     if (this.#peers.size === 0) {
@@ -195,8 +191,8 @@ export class ClusterClock {
 
   #decide(nowMs: number, { voters, ballots }: Vote): void {
     const own = this.#ownBallot();
-    this.#isConfirmed = ballots.size > 0;
-    if (this.#isConfirmed) {
+    this.isConfirmed = ballots.size > 0;
+    if (this.isConfirmed) {
       this.#hasFollowed = false;
       const chosenMs = choose(own, [...ballots.values()], voters.length + 1);
       if (agree(chosenMs, own.machineMs)) this.#correct(0, true);
@@ -205,9 +201,9 @@ export class ClusterClock {
     this.#hasJumped = false;
     this.#vote = undefined;
     this.#votedMs = nowMs;
-    const isSettled = this.#peers.size === 0 || (this.#isConfirmed && this.#correctionMs === 0);
+    const isSettled = this.#peers.size === 0 || (this.isConfirmed && this.#correctionMs === 0);
     this.dueMs = isSettled ? Number.POSITIVE_INFINITY : nowMs + REPEAT_MS;
-    if (voters.length > 0) this.#port.settled(this.#isConfirmed, -this.#correctionMs);
+    if (voters.length > 0) this.#port.settled(this.isConfirmed, -this.#correctionMs);
   }
 
   #correct(correctionMs: number, isVoted: boolean): void {

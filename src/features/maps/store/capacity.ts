@@ -34,7 +34,7 @@ export class Capacity {
   readonly #limits: MapLimits;
   /** The number of values in each node's own namespace, by the namespace's `groupId`. */
   readonly #owned = new Map<string, number>();
-  #values = 0;
+  values = 0;
   #valueBytes = 0;
   #tombstones = 0;
   #tombstoneBytes = 0;
@@ -48,13 +48,9 @@ export class Capacity {
     this.#limits = limits;
   }
 
-  get values(): number {
-    return this.#values;
-  }
-
   /** The number of values and tombstones. */
   get records(): number {
-    return this.#values + this.#tombstones;
+    return this.values + this.#tombstones;
   }
 
   /**
@@ -64,7 +60,7 @@ export class Capacity {
   usedBy(owner: RecordKey): MapSize {
     const { records, ownRecords, totalBytes } = this.#limits;
     return {
-      records: this.#values / records,
+      records: this.values / records,
       ownRecords: (this.#owned.get(owner.groupId) ?? 0) / ownRecords,
       totalBytes: this.#valueBytes / totalBytes,
     };
@@ -86,7 +82,7 @@ export class Capacity {
       this.#tombstoneBytes += by * bytes;
     } else if (key.space === KEY_SPACE.horizon) this.#horizons += by;
     else {
-      this.#values += by;
+      this.values += by;
       this.#valueBytes += by * bytes;
       if (isShared) this.sharedValues += by;
       else this.#countOwned(by, key.groupId);
@@ -114,7 +110,7 @@ export class Capacity {
 
   #sizeWith(key: RecordKey, bytes: number): MapSize {
     const ownRecords = key.space === KEY_SPACE.own ? (this.#owned.get(key.groupId) ?? 0) + 1 : 0;
-    return { ownRecords, records: this.#values + 1, totalBytes: this.#valueBytes + bytes };
+    return { ownRecords, records: this.values + 1, totalBytes: this.#valueBytes + bytes };
   }
 
   #countOwned(by: number, owner: string): void {

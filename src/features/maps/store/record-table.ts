@@ -55,7 +55,8 @@ export class RecordTable {
   readonly #pages: Page[] = [];
   readonly #heap = new ByteHeap();
   readonly #free: number[] = [];
-  #slots = 0;
+  /** Number of slots that were ever used. A loop over them must check has(). */
+  slots = 0;
   /** Bytes of keys and values. */
   bytes = 0;
 
@@ -69,11 +70,6 @@ export class RecordTable {
   /** Number of records. */
   get size(): number {
     return this.index.size;
-  }
-
-  /** Number of slots that were ever used. A loop over them must check has(). */
-  get slots(): number {
-    return this.#slots;
   }
 
   has(slot: number): boolean {
@@ -173,7 +169,7 @@ export class RecordTable {
     this.hash.ofRecord(entry);
     const { position, low, high } = this.hash;
     const { key, value } = entry;
-    const target = slot >= 0 ? slot : (this.#free.pop() ?? this.#slots++);
+    const target = slot >= 0 ? slot : (this.#free.pop() ?? this.slots++);
     const at = (target & MASK) * WORD.stride;
     const page = this.#pages[target >>> PAGE_BITS];
     if (!page || at >= page.words.length) this.#pages[target >>> PAGE_BITS] = new Page(pageSlots(target), page);
