@@ -32,7 +32,7 @@ export function hostTestbedOf<Program, Entry>(
         .evaluate((_, waitMs) => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, waitMs), ms)
         // The next call to a process that has ended reports that.
         .catch(() => undefined),
-    setNetwork: (faults) => run.setNetwork(faults),
+    setNetwork: (faults) => run.testbed.setNetwork(faults),
     call: (name, method) =>
       testbed
         .member(name)

@@ -12,7 +12,7 @@ export const CHURN: readonly Scenario[] = [
     claim: 'two halves that were apart for longer than every default timeout become one, with all their writes',
     async play(run, testbed) {
       await form(run, 'seed', 'a', 'b', 'c', 'd', 'e');
-      await run.setNetwork({ isCut: splitOff('c', 'd', 'e') });
+      await run.testbed.setNetwork({ isCut: splitOff('c', 'd', 'e') });
       await run.work(130_000);
       await run.settle();
       // The notices are held for a second, which may be longer than the merge takes.
@@ -25,7 +25,7 @@ export const CHURN: readonly Scenario[] = [
     async play(run) {
       for (const name of ['seed', 'a', 'b']) await run.start({ name, seeds: ['seed'], key: KEYS.first });
       await run.settle();
-      await run.setNetwork({ isCut: splitOff('b') });
+      await run.testbed.setNetwork({ isCut: splitOff('b') });
       await run.work(3000);
       await run.rotate('a', KEYS.next, false);
       await run.settle();
@@ -65,7 +65,7 @@ export const CHURN: readonly Scenario[] = [
     claim: 'a member that was cut off while all others were replaced finds them through its seed',
     async play(run) {
       await form(run, 'seed', 'a', 'b', 'lonely');
-      await run.setNetwork({ isCut: splitOff('lonely') });
+      await run.testbed.setNetwork({ isCut: splitOff('lonely') });
       for (const name of ['a', 'b', 'seed']) await run.stop(name, 'leave');
       await run.start({ name: 'seed', seeds: [] });
       for (const name of ['c', 'd']) await run.start({ name, seeds: ['seed'] });
@@ -86,7 +86,7 @@ export const CHURN: readonly Scenario[] = [
       }, PORT);
       await run.settle();
       for (const name of ['factory', 'seed']) await run.stop(name, 'leave');
-      await run.setNetwork({ isCut: splitOff('a', 'b') });
+      await run.testbed.setNetwork({ isCut: splitOff('a', 'b') });
       await run.work(35_000);
       await run.settle();
     },

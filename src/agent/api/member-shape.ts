@@ -1,5 +1,4 @@
 import type { Member, MemberStatus } from '../../index.ts';
-import { type StateName, stateOf } from './state.ts';
 
 /** Consul's numeric member statuses. Consul also counts a suspected member as alive. */
 const STATUS: Readonly<Record<MemberStatus, number>> = { alive: 1, suspect: 1, left: 3, dead: 4 };
@@ -19,6 +18,18 @@ export interface ConsulMember {
   readonly DelegateCur: number;
   /** The detailed state, which Consul's Status cannot express. */
   readonly State: StateName;
+}
+
+/**
+ * States of a member in the words of the API. `blocked`: its process answers, but its application does not
+ * run.
+ */
+export const STATE_NAMES = ['alive', 'suspected', 'blocked', 'failed', 'left'] as const;
+export type StateName = (typeof STATE_NAMES)[number];
+
+export function stateOf({ status, stalled }: Member): StateName {
+  if (status === 'alive') return stalled ? 'blocked' : 'alive';
+  return ({ suspect: 'suspected', dead: 'failed', left: 'left' } as const)[status];
 }
 
 export function toConsul(member: Member): ConsulMember {

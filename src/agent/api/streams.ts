@@ -7,7 +7,7 @@ import { LOG_LEVELS, type LogLevel, type LogLine, readableLine } from '../log.ts
 import { EVENT_KINDS } from '../view/events.ts';
 import type { LiveEventKind } from '../view/messages.ts';
 import { instanceText } from '../view/text.ts';
-import { type StateName, stateOf } from './state.ts';
+import { type StateName, stateOf } from './member-shape.ts';
 
 /** Maximum number of lines that wait for a slow reader. Beyond that, the oldest are dropped. */
 const LINES_MAX = 1024;

@@ -1,6 +1,5 @@
 import { type Command, InvalidArgumentError, Option } from 'commander';
-import { type ConsulMember, toConsul } from '../../agent/api/member-shape.ts';
-import { STATE_NAMES } from '../../agent/api/state.ts';
+import { type ConsulMember, STATE_NAMES, toConsul } from '../../agent/api/member-shape.ts';
 import type { EventLine } from '../../agent/api/streams.ts';
 import type { AgentClient } from '../../agent/client.ts';
 import { InputError } from '../../agent/input/text.ts';

@@ -1,7 +1,6 @@
 import { stripVTControlCharacters } from 'node:util';
 import type { Command } from 'commander';
-import type { ConsulMember } from '../../agent/api/member-shape.ts';
-import type { StateName } from '../../agent/api/state.ts';
+import type { ConsulMember, StateName } from '../../agent/api/member-shape.ts';
 import type { EventLine } from '../../agent/api/streams.ts';
 import type { AgentClient } from '../../agent/client.ts';
 import { formatHostPort } from '../../core/util/address.ts';

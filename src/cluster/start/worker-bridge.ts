@@ -1,5 +1,5 @@
 import { MessageChannel, type MessagePort, receiveMessageOnPort, Worker } from 'node:worker_threads';
-import type { LinkCommand, LinkEvent } from '../../core/calls/link-port.ts';
+import type { LinkCommand } from '../../core/calls/link-port.ts';
 import { HandedLinks } from '../../core/driver/links/handed-links.ts';
 import { loadNative } from '../../core/kernels/native.ts';
 import { realPathOf, workerFileProblem } from '../../core/pool/worker-file.ts';
@@ -127,14 +127,16 @@ export class WorkerBridge implements Bridge {
     const report = reportsTo(sink, port, receiptsByLane(receipts), new SharedRuns(runs), rows);
     return new Promise((resolve, reject) => {
       let bridge: WorkerBridge | undefined;
-      const links = programLinks(
-        (member) => bridge?.member(member)?.stalled === true,
-        (commands) =>
+      const links = new HandedLinks({
+        clock: systemClock(true),
+        keys: threadKeys,
+        isStalled: (member) => bridge?.member(member)?.stalled === true,
+        toEngine: (commands) =>
           port.postMessage(
             (packRecord(commands) ?? { kind: 'peerLinks', commands: withJoinedPieces(commands) }) satisfies ToWorker,
           ),
-        (events) => sink.peerLinks(events),
-      );
+        toCalls: (events) => sink.peerLinks(events),
+      });
       const forget = whenAborted(signal, () => {
         links.stop();
         void terminate(worker).then(() => reject(stopped()));
@@ -314,15 +316,6 @@ function expand(received: readonly RuntimeEvent[], rows: RowCache): GossipEvent[
 
 function revive(error: WireError): Error {
   return new HearsayError((error.code ?? 'ERR_WORKER_FAILED') as ErrorCode, error.message);
-}
-
-/** The links that an engine's worker thread hands to the program's thread. */
-function programLinks(
-  isStalled: (member: string) => boolean,
-  toEngine: (commands: readonly LinkCommand[]) => void,
-  toCalls: (events: readonly LinkEvent[]) => void,
-): HandedLinks {
-  return new HandedLinks({ clock: systemClock(true), keys: threadKeys, isStalled, toEngine, toCalls });
 }
 
 function threadKeys(): LinkKeys {

@@ -1,7 +1,8 @@
 import type { Address } from '../util/address.ts';
 import { HearsayError } from '../util/errors.ts';
 import { fairSliceMs } from '../util/slice.ts';
-import type { TransportHandlers } from './transport.ts';
+import { type Traffic } from './heartbeat-offload.ts';
+import type { TransportHandlers, TransportStats } from './transport.ts';
 
 export interface PacketHandlers extends Pick<TransportHandlers, 'turn' | 'error' | 'fault' | 'unreachable'> {
   /**
@@ -17,14 +18,8 @@ export interface PacketHandlers extends Pick<TransportHandlers, 'turn' | 'error'
   updates?(localIp: Uint8Array | undefined): void;
 }
 
-export interface PacketStats {
-  packetsSent: number;
-  bytesSent: number;
-  packetsReceived: number;
-  bytesReceived: number;
-  /** Packets that the system refused: buffers full, address of another family, or refused by the receiver. */
-  packetsDropped: number;
-}
+/** `packetsDropped` counts what the system refused: buffers full, address of another family, or refused by the receiver. */
+export type PacketStats = Pick<TransportStats, keyof Traffic | 'packetsDropped'>;
 
 /** One UDP socket. Nothing here throws once open() has resolved. */
 export interface PacketSocket {

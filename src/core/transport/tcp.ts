@@ -7,7 +7,7 @@ import { duplicateDescriptor } from './native.ts';
 import { bindError } from './packet-socket.ts';
 import { release } from './release.ts';
 import { STREAMS_ACCEPTED_MAX, StreamSlots } from './stream-slots.ts';
-import type { StreamConnection } from './transport.ts';
+import type { StreamConnection, TransportHandlers, TransportStats } from './transport.ts';
 
 /**
  * Maximum number of unsent bytes of one stream. Above this the other side is not reading, and the stream is
@@ -28,19 +28,9 @@ export interface TcpOptions {
   readonly streamsPerHostMax?: number | undefined;
 }
 
-export interface TcpStats {
-  streamsOpened: number;
-  streamsAccepted: number;
-  streamsRefused: number;
-}
+export type TcpStats = Pick<TransportStats, 'streamsOpened' | 'streamsAccepted' | 'streamsRefused'>;
 
-export interface TcpHandlers {
-  stream(connection: StreamConnection): void;
-  /** True when a member has this IP address. Some streams are reserved for members. */
-  isMember?(ip: Uint8Array): boolean;
-  /** Called when a stream could not be accepted. The endpoint continues to listen. */
-  fault?(error: Error): void;
-}
+export type TcpHandlers = Pick<TransportHandlers, 'stream' | 'isMember' | 'fault'>;
 
 const IDLE_TIMEOUT_MS = 10_000;
 /** The TCP keepalive delay, ms. A NAT forgets an idle connection after a minute or more, and notifies neither side. */

@@ -51,6 +51,15 @@ export function isWellFormed(text: unknown): text is string {
   return typeof text === 'string' && !/\p{Surrogate}/u.test(text);
 }
 
+/** Parses JSON from the network. Returns undefined when it is malformed. */
+export function jsonOrNothing(json: Uint8Array | string): unknown {
+  try {
+    return JSON.parse(typeof json === 'string' ? json : textOf(json));
+  } catch {
+    return undefined;
+  }
+}
+
 /** Converts each byte of [start, end) to one character. Use it for keys of a Map. */
 export function latin1(bytes: Uint8Array, start = 0, end = bytes.length): string {
   if (end - start > SHORT_BYTES) return Buffer.from(bytes.subarray(start, end)).toString('latin1');

@@ -40,20 +40,16 @@ export interface Ping {
 
 type Sourced = Pick<Ping, 'sourceAddr' | 'sourceNode' | 'sourcePort'>;
 
-export interface IndirectPing {
+export interface IndirectPing extends Omit<Ping, 'ext'> {
   /** The prober's sequence number. The indirect prober puts it into the ack or nack that it returns. */
   readonly seqNo: number;
   readonly target: Uint8Array | null;
   /** The target's port. If it is 0, the indirect prober assumes the port on which it listens itself. */
   readonly port: number;
-  readonly node: Uint8Array;
   /** Whether the prober wants a nack. */
   readonly nack: boolean;
   /** EVIDENCE bits: what the indirect prober should also test, such as whether the target refuses connections. */
   readonly evidence?: number;
-  readonly sourceAddr: Uint8Array | null;
-  readonly sourcePort: number;
-  readonly sourceNode: Uint8Array;
 }
 
 export interface Ack {

@@ -1,6 +1,7 @@
 // The requests and answers of jobs, as the JSON data of ask(). Unknown fields are ignored.
+
 import { Buffer } from 'node:buffer';
-import { textOf } from '../../core/util/bytes.ts';
+import { jsonOrNothing } from '../../core/util/bytes.ts';
 import { isIntegerWithin } from '../../core/util/numbers.ts';
 import { areHeaders } from '../../features/shards/messages.ts';
 import type { CallHeaders, Member } from '../../index.ts';
@@ -153,7 +154,7 @@ export function encodeLateReport(boot: string, session: number, turn: number, re
 
 /** Returns undefined for anything but a valid request. */
 export function parseRequest(data: Uint8Array): Request | undefined {
-  const request = jsonOf(data) as Request | null | undefined;
+  const request = jsonOrNothing(data) as Request | null | undefined;
   if (request?.type === 'seek' || request?.type === 'here') return request;
   if (request?.type === 'nudge') return isDemand(request) ? request : undefined;
   if (request?.type === 'report') return isReport(request.report) ? request : undefined;
@@ -174,7 +175,7 @@ export function parseRequest(data: Uint8Array): Request | undefined {
 
 /** Returns undefined for anything but a valid answer to a poll. */
 export function parseReport(data: Uint8Array): Report | 'gone' | 'later' | undefined {
-  const report = jsonOf(data);
+  const report = jsonOrNothing(data);
   return report === 'gone' || report === 'later' || isReport(report) ? report : undefined;
 }
 
@@ -201,12 +202,4 @@ function isReport(value: unknown): value is Report {
 
 function isSerial(value: unknown): boolean {
   return isIntegerWithin(value, 1, Number.MAX_SAFE_INTEGER);
-}
-
-function jsonOf(data: Uint8Array): unknown {
-  try {
-    return JSON.parse(textOf(data));
-  } catch {
-    return undefined;
-  }
 }

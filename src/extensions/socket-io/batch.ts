@@ -1,4 +1,5 @@
 import { type ClusterMessage, type ClusterResponse, MessageType } from 'socket.io-adapter';
+import { jsonOrNothing } from '../../core/util/bytes.ts';
 
 /**
  * The messages of Socket.IO servers, several at a time (docs/internals/wire.md §23):
@@ -142,7 +143,7 @@ export function parseBatch(data: Uint8Array): Batch | undefined {
   const bytes = Buffer.from(data.buffer, data.byteOffset, data.length);
   if (bytes.length < HEADER_BYTES) return undefined;
   let at = HEADER_BYTES + bytes.readUInt32LE(0);
-  const parsed = at <= bytes.length ? jsonOf(bytes.toString('utf8', HEADER_BYTES, at)) : undefined;
+  const parsed = at <= bytes.length ? jsonOrNothing(bytes.toString('utf8', HEADER_BYTES, at)) : undefined;
   if (!Array.isArray(parsed)) return undefined;
   const [version, sender, sequence, ...entries] = parsed as unknown[];
   if (version !== VERSION || !isId(sender) || !Number.isSafeInteger(sequence)) return undefined;
@@ -163,14 +164,6 @@ export function parseBatch(data: Uint8Array): Batch | undefined {
     messages.push(message);
   }
   return at === bytes.length ? { sender, sequence: sequence as number, messages } : undefined;
-}
-
-function jsonOf(text: string): unknown {
-  try {
-    return JSON.parse(text);
-  } catch {
-    return undefined;
-  }
 }
 
 /** Puts an attachment at its path. It follows own properties only, so a path cannot reach a prototype. */

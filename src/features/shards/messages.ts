@@ -1,4 +1,4 @@
-import { bytesEqual, bytesOf, concatBytes, textOf } from '../../core/util/bytes.ts';
+import { bytesEqual, bytesOf, concatBytes, jsonOrNothing, textOf } from '../../core/util/bytes.ts';
 import { isIntegerWithin } from '../../core/util/numbers.ts';
 import { Slab } from '../../core/util/slab.ts';
 import { type Host, type HostRecord, isCounter, recordOf, SHARD_COUNT_MAX } from './hosts.ts';
@@ -312,11 +312,7 @@ export function parseReply(json: Uint8Array): { readonly record: HostRecord; rea
 
 export function jsonOf(json: Uint8Array): Fields | undefined {
   if (json.length > JSON_BYTES_MAX) return undefined;
-  try {
-    return JSON.parse(textOf(json)) ?? undefined;
-  } catch {
-    return undefined;
-  }
+  return (jsonOrNothing(json) ?? undefined) as Fields | undefined;
 }
 
 function isControl(fields: Fields): fields is Fields & Control {

@@ -8,19 +8,11 @@ import { addressOf, metaOfNode, nameOf } from './addresses.ts';
 /** Maximum number of bytes of one node state. */
 const STATE_BYTES = 192;
 
-/** The announced fields that are the same for all nodes of a load test. */
-interface CommonState {
-  readonly vsn: Uint8Array;
-  readonly ext: number;
-  readonly layers: number;
-  readonly startedMs: number;
-}
-
 /** A push/pull message that lists all nodes of a load test as alive, exactly as each would announce itself. */
 export function introduction(
   nodes: number,
   ports: readonly number[],
-  { vsn, ext, layers, startedMs }: CommonState,
+  { vsn, ext, layers, startedMs }: ReturnType<typeof stateOf>,
   zones = 0,
 ): Uint8Array {
   const message = new Uint8Array(64 + nodes * STATE_BYTES);
@@ -43,7 +35,8 @@ export function introduction(
   return message.subarray(0, at);
 }
 
-export function stateOf(engine: GossipEngine): CommonState {
+/** The announced fields that are the same for all nodes of a load test. */
+export function stateOf(engine: GossipEngine): { vsn: Uint8Array; ext: number; layers: number; startedMs: number } {
   const { self, config } = engine;
   return {
     vsn: Uint8Array.from(self.vsn),

@@ -37,6 +37,17 @@ import { PASS_PACKETS, ThreadSockets } from './thread-sockets.ts';
 import type { Fault, Sample, ThreadInput } from './types.ts';
 import { noteView, viewSizes } from './view.ts';
 
+/** The methods of a LoadThread that the coordinator calls. */
+type Command = Exclude<keyof LoadThread, 'bind' | 'sample'>;
+
+/**
+ * Messages from the coordinator to a thread: a method and its arguments. Times are ms of the clock that all threads share
+ * (performance.timeOrigin + performance.now()).
+ */
+export type ToThread =
+  | { [Name in Command]: [name: Name, ...args: Parameters<LoadThread[Name]>] }[Command]
+  | [name: 'sample', id: number, isFull: boolean];
+
 /**
  * Runs one thread's share of the nodes of a load test. Each node uses the production engine and driver, and all share a
  * clock.

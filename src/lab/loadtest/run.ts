@@ -3,26 +3,19 @@ import { performance } from 'node:perf_hooks';
 import { setTimeout as delay } from 'node:timers/promises';
 import { setFlagsFromString } from 'node:v8';
 import { Worker } from 'node:worker_threads';
-import type { BackendName } from '../../core/kernels/contract.ts';
-import type { EngineConfig, ProfileName } from '../../core/protocol/base/config.ts';
 import { invalidArgument } from '../../core/util/error-helpers.ts';
 import { workerOptions } from '../../core/util/node-options.ts';
 import { Prng } from '../../core/util/prng.ts';
 import { KilledNodes } from './killed-nodes.ts';
+import { type ToThread } from './load-thread.ts';
 import { hasOneLoopbackAddress } from './loopback.ts';
 import { differencesOf, LATE_MS_MAX, type LoadTestReport, processFacts, reportOf, viewOf } from './report.ts';
 import { JOIN_MS, SCENARIOS, type Scenario, type Stage } from './scenarios.ts';
 import { progressMemory } from './thread-progress.ts';
-import type { Fault, FromThread, PartitionTimes, Sample, ThreadInput, ToThread } from './types.ts';
+import type { Fault, FromThread, PartitionTimes, Sample, SharedOptions, ThreadInput } from './types.ts';
 import { haveOneDigest } from './view.ts';
 
-export interface LoadTestOptions {
-  readonly nodes: number;
-  readonly threads: number;
-  readonly profile: ProfileName;
-  readonly tuning: Partial<EngineConfig>;
-  readonly backend: BackendName | undefined;
-  readonly udp: 'auto' | 'dgram' | 'batched';
+export interface LoadTestOptions extends SharedOptions {
   readonly scenario: Scenario;
   /** 'acquainted': all nodes know each other from the start. 'join': all join through the first node. */
   readonly start: 'acquainted' | 'join';
@@ -39,7 +32,6 @@ export interface LoadTestOptions {
   readonly zones?: number;
   /** Default 30,000, as in a Cluster. */
   readonly rejoinIntervalMs?: number;
-  readonly seed: number;
   readonly signal: AbortSignal;
   readonly progress: (moment: Progress) => void;
 }
@@ -249,39 +241,39 @@ class LoadFleet implements Stage {
 
   async joinAll(limitMs: number): Promise<void> {
     const fromMs = performance.now();
-    this.#sendAll({ kind: 'join', seeds: [0], atOnce: JOINS_AT_ONCE });
+    this.#sendAll('join', [0], JOINS_AT_ONCE);
     if (await this.untilViews(limitMs)) this.#joinMs = performance.now() - fromMs;
   }
 
   kill(indices: readonly number[], areDeclarationsExpected = true): void {
     this.#killedNodes.kill(indices, areDeclarationsExpected);
-    this.#sendAll({ kind: 'kill', nodes: indices, atMs: performance.timeOrigin + performance.now() });
+    this.#sendAll('kill', indices, performance.timeOrigin + performance.now());
   }
 
   restart(indices: readonly number[]): void {
     this.#killedNodes.restart(indices);
-    this.#sendAll({ kind: 'restart', nodes: indices, seed: ++this.#restarts });
+    this.#sendAll('restart', indices, ++this.#restarts);
   }
 
   pause(indices: readonly number[], ms: number): void {
-    this.#sendAll({ kind: 'pause', nodes: indices, ms });
+    this.#sendAll('pause', indices, ms);
   }
 
   async suspect(indices: readonly number[], limitMs: number): Promise<void> {
     const fromMs = performance.now();
-    this.#sendAll({ kind: 'suspect', nodes: indices });
+    this.#sendAll('suspect', indices);
     await this.#until(limitMs, (samples) => haveOneDigest(samples.map(({ view }) => view)));
     this.#refutedMs = performance.now() - fromMs;
   }
 
   fault(fault: Fault | undefined): void {
-    this.#sendAll({ kind: 'fault', fault });
+    this.#sendAll('setFault', fault);
   }
 
   broadcast(): void {
     const [node = 0] = this.pick(1);
     this.#broadcasts++;
-    this.#sendAll({ kind: 'broadcast', node });
+    this.#sendAll('broadcast', node);
   }
 
   pick(count: number): number[] {
@@ -330,8 +322,8 @@ class LoadFleet implements Stage {
       await this.#observe();
       this.#trace.length = 0;
       const fromMs = performance.now();
-      await this.#sendAllAndWait({ kind: 'preloadMembers' });
-      this.#sendAll({ kind: 'go' });
+      await this.#sendAllAndWait('preloadMembers');
+      this.#sendAll('go');
       this.#joinMs = performance.now() - fromMs;
     }
     if (this.#rehearses) await this.#rehearse();
@@ -378,12 +370,12 @@ class LoadFleet implements Stage {
   }
 
   #resetCounters(): void {
-    this.#sendAll({ kind: 'reset' });
+    this.#sendAll('reset');
     this.#lastPackets = 0;
   }
 
   async stop(): Promise<void> {
-    this.#sendAll({ kind: 'stop' });
+    this.#sendAll('stop');
     await Promise.all(this.#workers.map((worker) => worker.terminate()));
   }
 
@@ -443,7 +435,7 @@ class LoadFleet implements Stage {
       this.#workers.push(worker);
     }
     await bound;
-    await this.#sendAllAndWait({ kind: 'ports', ports });
+    await this.#sendAllAndWait('start', ports);
   }
 
   #hear(message: FromThread): void {
@@ -475,15 +467,15 @@ class LoadFleet implements Stage {
     });
   }
 
-  #sendAll(message: ToThread): void {
+  #sendAll(...message: ToThread): void {
     for (const worker of this.#workers) worker.postMessage(message);
   }
 
   /** Sends a message to all threads and waits until each has handled it. */
-  async #sendAllAndWait(message: ToThread): Promise<void> {
+  async #sendAllAndWait(...message: ToThread): Promise<void> {
     this.#waiting = this.#workers.length;
     const ready = this.#ready();
-    this.#sendAll(message);
+    this.#sendAll(...message);
     await ready;
   }
 
@@ -493,7 +485,7 @@ class LoadFleet implements Stage {
     return new Promise((resolve, reject) => {
       this.#onFailed = reject;
       this.#asked.set(id, { left: this.#workers.length, samples: [], done: resolve });
-      this.#sendAll({ kind: 'sample', id, isFull });
+      this.#sendAll('sample', id, isFull);
     });
   }
 

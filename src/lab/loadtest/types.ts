@@ -7,22 +7,26 @@ import type { EngineConfig, ProfileName } from '../../core/protocol/base/config.
  */
 export const LATENCY_BUCKETS = 60_001;
 
-/** Input for one thread. */
-export interface ThreadInput {
-  /** The system has no loopback address but 127.0.0.1. */
-  readonly hasOneAddress: boolean;
-  readonly index: number;
-  readonly threads: number;
+/** The options of a load test that its threads get too. */
+export interface SharedOptions {
   readonly nodes: number;
-  /** The number of zones. 0 means that the nodes have no zone. */
-  readonly zones: number;
+  readonly threads: number;
   readonly profile: ProfileName;
   readonly tuning: Partial<EngineConfig>;
   readonly backend: BackendName | undefined;
   readonly udp: 'auto' | 'dgram' | 'batched';
+  readonly seed: number;
+}
+
+/** Input for one thread. */
+export interface ThreadInput extends SharedOptions {
+  /** The system has no loopback address but 127.0.0.1. */
+  readonly hasOneAddress: boolean;
+  readonly index: number;
+  /** The number of zones. 0 means that the nodes have no zone. */
+  readonly zones: number;
   /** Encrypts all traffic. */
   readonly key: Uint8Array | undefined;
-  readonly seed: number;
   /** The start time that all nodes announce until they restart, ms since 1970. */
   readonly startedMs: number;
   /** How often a node tries to reach a failed member, as in a Cluster, ms. */
@@ -47,27 +51,6 @@ export type Fault =
       readonly oneWay: boolean;
       readonly periodMs: number;
     };
-
-/**
- * Messages from the coordinator to a thread. Times are ms of the clock that all threads share (performance.timeOrigin +
- * performance.now()).
- */
-export type ToThread =
-  | { readonly kind: 'ports'; readonly ports: readonly number[] }
-  | { readonly kind: 'join'; readonly seeds: readonly number[]; readonly atOnce: number }
-  | { readonly kind: 'preloadMembers' }
-  | { readonly kind: 'go' }
-  | { readonly kind: 'kill'; readonly nodes: readonly number[]; readonly atMs: number }
-  | { readonly kind: 'restart'; readonly nodes: readonly number[]; readonly seed: number }
-  | { readonly kind: 'pause'; readonly nodes: readonly number[]; readonly ms: number }
-  | { readonly kind: 'suspect'; readonly nodes: readonly number[] }
-  | { readonly kind: 'fault'; readonly fault: Fault | undefined }
-  /** One node sends a broadcast. */
-  | { readonly kind: 'broadcast'; readonly node: number }
-  /** Resets the counters. */
-  | { readonly kind: 'reset' }
-  | { readonly kind: 'sample'; readonly id: number; readonly isFull: boolean }
-  | { readonly kind: 'stop' };
 
 /** Messages from a thread to the coordinator. */
 export type FromThread =

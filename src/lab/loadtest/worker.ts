@@ -1,6 +1,6 @@
 import { parentPort, workerData } from 'node:worker_threads';
-import { LoadThread } from './load-thread.ts';
-import type { FromThread, ThreadInput, ToThread } from './types.ts';
+import { LoadThread, type ToThread } from './load-thread.ts';
+import type { FromThread, ThreadInput } from './types.ts';
 
 /** The entry point of a load test thread. */
 const port = parentPort;
@@ -10,49 +10,13 @@ const post = (message: FromThread): void => port.postMessage(message);
 const thread = new LoadThread(input);
 
 const handle = async (message: ToThread): Promise<void> => {
-  switch (message.kind) {
-    case 'ports':
-      thread.start(message.ports);
-      post({ kind: 'ready' });
-      break;
-    case 'preloadMembers':
-      thread.preloadMembers();
-      post({ kind: 'ready' });
-      break;
-    case 'go':
-      thread.go();
-      break;
-    case 'join':
-      thread.join(message.seeds, message.atOnce);
-      break;
-    case 'kill':
-      thread.kill(message.nodes, message.atMs);
-      break;
-    case 'restart':
-      thread.restart(message.nodes, message.seed);
-      break;
-    case 'pause':
-      thread.pause(message.nodes, message.ms);
-      break;
-    case 'suspect':
-      thread.suspect(message.nodes);
-      break;
-    case 'fault':
-      thread.setFault(message.fault);
-      break;
-    case 'broadcast':
-      thread.broadcast(message.node);
-      break;
-    case 'reset':
-      thread.reset();
-      break;
-    case 'sample':
-      post({ kind: 'sample', id: message.id, sample: thread.sample(message.isFull) });
-      break;
-    default:
-      await thread.stop();
-      port.close();
-  }
+  if (message[0] === 'sample') return post({ kind: 'sample', id: message[1], sample: thread.sample(message[2]) });
+  const [name, ...args] = message;
+  const result = Reflect.apply(thread[name], thread, args);
+  if (name === 'start' || name === 'preloadMembers') post({ kind: 'ready' });
+  if (name !== 'stop') return;
+  await result;
+  port.close();
 };
 
 const fail = (error: unknown): void =>

@@ -1,13 +1,7 @@
-import type { Change, Dictionaries, MemberColumns, StateLetter } from '../../view/messages.ts';
+import type { Change, Dictionaries, MemberColumns, StateLetter, Summary } from '../../view/messages.ts';
 
-export interface Counts {
-  /** The number of alive members, including those whose application is blocked. */
-  readonly alive: number;
-  readonly suspected: number;
-  readonly failed: number;
-  readonly left: number;
-  readonly blocked: number;
-}
+/** `alive` includes the members whose application is blocked. */
+export type Counts = Pick<Summary, 'alive' | 'suspected' | 'failed' | 'left' | 'blocked'>;
 
 /**
  * All members, stored as one array per field. A member's id is its index in these arrays. The method after() updates

@@ -4,6 +4,7 @@ import type { MapEntries, MapEntry, MapSummary } from '../../view/messages.ts';
 import { Part, useAnswer } from '../parts/answer.tsx';
 import { Glyph } from '../parts/glyph.tsx';
 import { Opened } from '../parts/opened.tsx';
+import { Table } from '../parts/table.tsx';
 import { ask } from '../state/agent.ts';
 import { now } from '../state/live.ts';
 import type { Picture } from '../state/picture.ts';
@@ -108,45 +109,34 @@ function Maps({ maps, others, fetch }: MapsProps) {
   const open = maps.find(({ name }) => name === route.value.item) ?? usual;
   return (
     <>
-      <table class="stack">
-        <thead>
-          <tr>
-            <th>Map</th>
-            <th class="num">Keys</th>
-            <th class="num">Size</th>
-            <th class="num wide">Last change</th>
-            <th>Copies</th>
+      <Table class="stack" columns={{ Map: '', Keys: 'num', Size: 'num', 'Last change': 'num wide', Copies: '' }}>
+        {rows.map(({ name, map }) => (
+          <tr key={name} aria-selected={name === open?.name}>
+            <td class="name">
+              {map ? (
+                <a class="link" href={formatRoute({ view: 'data', item: name })}>
+                  <b>{name}</b>
+                </a>
+              ) : (
+                <button type="button" class="link" onClick={() => fetch(name)}>
+                  <b>{name}</b>
+                </button>
+              )}
+              {Object.hasOwn(INTERNAL, name) && <span class="soft"> {INTERNAL[name]}</span>}
+            </td>
+            <td class="num" data-unit={map && ' keys'}>
+              {map && num(map.keys)}
+            </td>
+            <td class="num">{map && size(map.bytes)}</td>
+            <td class="num wide">
+              {map && (map.lastChangeAt > 0 ? `${age(now.value - map.lastChangeAt)} ago` : 'not known')}
+            </td>
+            <td class="whole">
+              {map ? <Copies {...map} /> : <span class="soft">at other members; open to copy it</span>}
+            </td>
           </tr>
-        </thead>
-        <tbody>
-          {rows.map(({ name, map }) => (
-            <tr key={name} aria-selected={name === open?.name}>
-              <td class="name">
-                {map ? (
-                  <a class="link" href={formatRoute({ view: 'data', item: name })}>
-                    <b>{name}</b>
-                  </a>
-                ) : (
-                  <button type="button" class="link" onClick={() => fetch(name)}>
-                    <b>{name}</b>
-                  </button>
-                )}
-                {Object.hasOwn(INTERNAL, name) && <span class="soft"> {INTERNAL[name]}</span>}
-              </td>
-              <td class="num" data-unit={map && ' keys'}>
-                {map && num(map.keys)}
-              </td>
-              <td class="num">{map && size(map.bytes)}</td>
-              <td class="num wide">
-                {map && (map.lastChangeAt > 0 ? `${age(now.value - map.lastChangeAt)} ago` : 'not known')}
-              </td>
-              <td class="whole">
-                {map ? <Copies {...map} /> : <span class="soft">at other members; open to copy it</span>}
-              </td>
-            </tr>
-          ))}
-        </tbody>
-      </table>
+        ))}
+      </Table>
       {open && <Entries key={open.name} map={open} />}
     </>
   );
@@ -211,34 +201,24 @@ function Entries({ map }: { readonly map: MapSummary }) {
         <p class="soft">{prefix.value ? 'No key has this prefix.' : 'The map is empty.'}</p>
       )}
       {entries.value.length > 0 && (
-        <table class="stack values">
-          <thead>
-            <tr>
-              <th>Key</th>
-              <th>Value</th>
-              <th class="wide">Written by</th>
-              <th class="num">Age</th>
+        <Table class="stack values" columns={{ Key: '', Value: '', 'Written by': 'wide', Age: 'num' }}>
+          {entries.value.map((entry) => (
+            <tr key={entry.key}>
+              <td class="name">{entry.key}</td>
+              <td class="whole">
+                <Value map={map.name} entry={entry} />
+              </td>
+              <td class="wide name">
+                <a class="link" href={formatRoute({ view: 'members', item: entry.by })}>
+                  {entry.by}
+                </a>
+              </td>
+              <td class="num" data-unit=" ago">
+                {age(now.value - entry.at)}
+              </td>
             </tr>
-          </thead>
-          <tbody>
-            {entries.value.map((entry) => (
-              <tr key={entry.key}>
-                <td class="name">{entry.key}</td>
-                <td class="whole">
-                  <Value map={map.name} entry={entry} />
-                </td>
-                <td class="wide name">
-                  <a class="link" href={formatRoute({ view: 'members', item: entry.by })}>
-                    {entry.by}
-                  </a>
-                </td>
-                <td class="num" data-unit=" ago">
-                  {age(now.value - entry.at)}
-                </td>
-              </tr>
-            ))}
-          </tbody>
-        </table>
+          ))}
+        </Table>
       )}
       {isMore.value && (
         <button type="button" class="link" onClick={() => pages.value++}>

@@ -8,8 +8,8 @@ import {
   rateText,
 } from '../../view/program-words.ts';
 import { Part, useAnswer } from '../parts/answer.tsx';
+import { MemberCell, Table } from '../parts/table.tsx';
 import { RecentGaps } from '../state/gaps.ts';
-import { formatRoute } from '../state/route.ts';
 import { age, num, span } from '../text.ts';
 
 const EVERY_MS = 2000;
@@ -30,42 +30,42 @@ function Jobs({ summary }: { readonly summary: ProgramsSummary }) {
         </span>
       </div>
       {jobs.length > 0 && (
-        <table class="stack">
-          <thead>
-            <tr>
-              <th>Name</th>
-              {['Waiting', 'Oldest', 'Running', 'Slots', 'Finished', 'Failed', 'Repeated'].map((title) => (
-                <th key={title} class="num">
-                  {title}
-                </th>
-              ))}
+        <Table
+          class="stack"
+          columns={{
+            Name: '',
+            Waiting: 'num',
+            Oldest: 'num',
+            Running: 'num',
+            Slots: 'num',
+            Finished: 'num',
+            Failed: 'num',
+            Repeated: 'num',
+          }}
+        >
+          {jobs.slice(0, ROWS_MAX).map((one) => (
+            <tr key={one.name}>
+              <td class="name whole" title={one.name}>
+                <b>{one.name}</b>
+              </td>
+              <Figure text={num(one.waiting)} unit="waiting" />
+              {one.waiting > 0 ? (
+                <Figure text={span(one.oldestWaitingMs)} unit="for the oldest" />
+              ) : (
+                <td class="wide" />
+              )}
+              <Figure text={num(one.running)} unit="running" />
+              <Figure
+                text={num(one.slots)}
+                unit={one.slots === 1 ? 'slot' : 'slots'}
+                isBad={one.waiting > 0 && one.slots === 0 && !coverage}
+              />
+              <Figure text={num(one.finished)} unit="finished" />
+              <Figure text={num(one.failed)} unit="failed" />
+              <Figure text={num(one.repeated)} unit="repeated" />
             </tr>
-          </thead>
-          <tbody>
-            {jobs.slice(0, ROWS_MAX).map((one) => (
-              <tr key={one.name}>
-                <td class="name whole" title={one.name}>
-                  <b>{one.name}</b>
-                </td>
-                <Figure text={num(one.waiting)} unit="waiting" />
-                {one.waiting > 0 ? (
-                  <Figure text={span(one.oldestWaitingMs)} unit="for the oldest" />
-                ) : (
-                  <td class="wide" />
-                )}
-                <Figure text={num(one.running)} unit="running" />
-                <Figure
-                  text={num(one.slots)}
-                  unit={one.slots === 1 ? 'slot' : 'slots'}
-                  isBad={one.waiting > 0 && one.slots === 0 && !coverage}
-                />
-                <Figure text={num(one.finished)} unit="finished" />
-                <Figure text={num(one.failed)} unit="failed" />
-                <Figure text={num(one.repeated)} unit="repeated" />
-              </tr>
-            ))}
-          </tbody>
-        </table>
+          ))}
+        </Table>
       )}
     </section>
   );
@@ -150,47 +150,27 @@ function Members({ summary: { members, silent } }: { readonly summary: ProgramsS
       <div class="bar">
         <h2>Members</h2>
       </div>
-      <table>
-        <thead>
-          <tr>
-            <th>Member</th>
-            <th>Version</th>
-            <th>Backend</th>
-            <th class="long">Warnings</th>
-          </tr>
-        </thead>
-        <tbody>
-          {[...members]
-            .sort((a, b) => b.warnings.length - a.warnings.length)
-            .map(({ name, version, backend, warnings }) => (
-              <tr key={name}>
-                <Name name={name} />
-                <td class="cut">{version}</td>
-                <td class={backend === 'native' ? 'cut' : 'cut warn'}>{backend}</td>
-                <td>{warnings.length > 0 ? <Warnings warnings={warnings} /> : <span class="soft">none</span>}</td>
-              </tr>
-            ))}
-          {silent.map((name) => (
+      <Table columns={{ Member: '', Version: '', Backend: '', Warnings: 'long' }}>
+        {[...members]
+          .sort((a, b) => b.warnings.length - a.warnings.length)
+          .map(({ name, version, backend, warnings }) => (
             <tr key={name}>
-              <Name name={name} />
-              <td class="soft cut" colSpan={3}>
-                {NO_REPORT}
-              </td>
+              <MemberCell name={name} />
+              <td class="cut">{version}</td>
+              <td class={backend === 'native' ? 'cut' : 'cut warn'}>{backend}</td>
+              <td>{warnings.length > 0 ? <Warnings warnings={warnings} /> : <span class="soft">none</span>}</td>
             </tr>
           ))}
-        </tbody>
-      </table>
+        {silent.map((name) => (
+          <tr key={name}>
+            <MemberCell name={name} />
+            <td class="soft cut" colSpan={3}>
+              {NO_REPORT}
+            </td>
+          </tr>
+        ))}
+      </Table>
     </section>
-  );
-}
-
-function Name({ name }: { readonly name: string }) {
-  return (
-    <td class="name">
-      <a class="link" href={formatRoute({ view: 'members', item: name })}>
-        <b>{name}</b>
-      </a>
-    </td>
   );
 }
 

@@ -4,6 +4,7 @@ import { Part, useAnswer } from '../parts/answer.tsx';
 import { Glyph, type Shape } from '../parts/glyph.tsx';
 import { Opened } from '../parts/opened.tsx';
 import { segmentsOf } from '../parts/segments.ts';
+import { Table } from '../parts/table.tsx';
 import type { Picture } from '../state/picture.ts';
 import { formatRoute } from '../state/route.ts';
 import { go, route } from '../state/shell.ts';
@@ -16,6 +17,7 @@ const STATUS: Readonly<Record<ServiceInstance['status'], readonly [Shape, string
   draining: ['left', 'is drained'],
   failed: ['failed', 'its member has failed or is unreachable'],
 };
+const COLUMNS = { Service: '', Passing: 'num', Instances: 'wide bars', 'Not passing': '' };
 const SHOWN = 2;
 const LISTED_MAX = 200;
 const COLOURS = { failed: 'failed', critical: 'failed', draining: 'left', warning: 'suspect', passing: 'alive' };
@@ -32,7 +34,7 @@ export function ServicesView({ picture }: { readonly picture: Picture }) {
         <span class="soft">An instance passes when its member, its application and its checks do.</span>
       </div>
       <Part what="The list of services" answer={services}>
-        {(all) => (all.length > 0 ? <Table services={all} /> : <Empty />)}
+        {(all) => (all.length > 0 ? <Services services={all} /> : <Empty />)}
       </Part>
       {open && <Instances service={open} />}
     </>
@@ -56,26 +58,17 @@ function Instances({ service: { name, instances, passing } }: { readonly service
       </div>
       <Part what="The list of instances" answer={details}>
         {({ instances: all }) => (
-          <table class="stack">
-            <thead>
-              <tr>
-                <th>Instance</th>
-                <th>Address</th>
-                <th class="wide">Tags</th>
+          <Table class="stack" columns={{ Instance: '', Address: '', Tags: 'wide' }}>
+            {all.slice(0, LISTED_MAX).map((instance) => (
+              <tr key={instance.id}>
+                <td class="whole name">
+                  <Instance instance={instance} />
+                </td>
+                <td class="name">{instance.address}</td>
+                <td class="wide name">{instance.tags.join(', ')}</td>
               </tr>
-            </thead>
-            <tbody>
-              {all.slice(0, LISTED_MAX).map((instance) => (
-                <tr key={instance.id}>
-                  <td class="whole name">
-                    <Instance instance={instance} />
-                  </td>
-                  <td class="name">{instance.address}</td>
-                  <td class="wide name">{instance.tags.join(', ')}</td>
-                </tr>
-              ))}
-            </tbody>
-          </table>
+            ))}
+          </Table>
         )}
       </Part>
       {instances > LISTED_MAX && (
@@ -103,27 +96,16 @@ function Empty() {
   );
 }
 
-function Table({ services }: { readonly services: readonly ServiceSummary[] }) {
+function Services({ services }: { readonly services: readonly ServiceSummary[] }) {
   const hasZones = services.some(({ zones }) => zones.length > 0);
   return (
-    <table class="stack services">
-      <thead>
-        <tr>
-          <th>Service</th>
-          <th class="num">Passing</th>
-          <th class="wide bars">Instances</th>
-          <th>Not passing</th>
-          {hasZones && <th class="wide num">Zones</th>}
-        </tr>
-      </thead>
-      <tbody>
-        {services
-          .toSorted((a, b) => Number(b.isDown) - Number(a.isDown))
-          .map((service) => (
-            <Row key={service.name} service={service} hasZones={hasZones} />
-          ))}
-      </tbody>
-    </table>
+    <Table class="stack services" columns={hasZones ? { ...COLUMNS, Zones: 'wide num' } : COLUMNS}>
+      {services
+        .toSorted((a, b) => Number(b.isDown) - Number(a.isDown))
+        .map((service) => (
+          <Row key={service.name} service={service} hasZones={hasZones} />
+        ))}
+    </Table>
   );
 }
 

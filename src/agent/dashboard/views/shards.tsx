@@ -10,7 +10,7 @@ import {
   storeErrorsOf,
 } from '../../view/shard-words.ts';
 import { Part, useAnswer } from '../parts/answer.tsx';
-import { formatRoute } from '../state/route.ts';
+import { MemberCell, Table } from '../parts/table.tsx';
 import { num } from '../text.ts';
 
 /** The polling intervals. Each request reaches every host, so settled shards are polled less often. */
@@ -56,34 +56,19 @@ function Hosts({ shards }: { readonly shards: ShardsSummary }) {
           {text}.
         </p>
       ))}
-      <table>
-        <thead>
-          <tr>
-            <th>Host</th>
-            <th>State</th>
-            <th class="num">Open</th>
-            <th class="wide">Share</th>
-            <th>Moving</th>
+      <Table columns={{ Host: '', State: '', Open: 'num', Share: 'wide', Moving: '' }}>
+        {shards.hosts.map((host) => (
+          <tr key={host.name}>
+            <MemberCell name={host.name} />
+            <td class={host.state === 'serving' && !host.standby ? undefined : 'warn'}>{stateOf(host)}</td>
+            <td class="num">{num(host.open.length)}</td>
+            <td class="wide">
+              <i class="share" style={{ width: `${(100 * host.open.length) / most}%` }} />
+            </td>
+            <td>{movesOf(host)}</td>
           </tr>
-        </thead>
-        <tbody>
-          {shards.hosts.map((host) => (
-            <tr key={host.name}>
-              <td class="name">
-                <a class="link" href={formatRoute({ view: 'members', item: host.name })}>
-                  <b>{host.name}</b>
-                </a>
-              </td>
-              <td class={host.state === 'serving' && !host.standby ? undefined : 'warn'}>{stateOf(host)}</td>
-              <td class="num">{num(host.open.length)}</td>
-              <td class="wide">
-                <i class="share" style={{ width: `${(100 * host.open.length) / most}%` }} />
-              </td>
-              <td>{movesOf(host)}</td>
-            </tr>
-          ))}
-        </tbody>
-      </table>
+        ))}
+      </Table>
     </section>
   );
 }

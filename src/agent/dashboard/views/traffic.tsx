@@ -1,6 +1,7 @@
-import { type Signal, signal } from '@preact/signals';
+import { signal } from '@preact/signals';
 import type { Traffic } from '../../view/messages.ts';
 import { Part, useAnswer } from '../parts/answer.tsx';
+import { Table } from '../parts/table.tsx';
 import type { Picture } from '../state/picture.ts';
 import { age, clock, num, short, size } from '../text.ts';
 
@@ -19,15 +20,8 @@ const QUEUES: Readonly<Record<string, string>> = {
   events: 'Events for the program',
 };
 
-interface ChartProps {
-  readonly values: readonly number[];
-  readonly most: number;
-  /** The value under the pointer, shared by all charts of a view. */
-  readonly pointed: Signal<number | undefined>;
-}
-
 /** A line chart whose y range starts at zero. It has no axes, because its numbers are shown beside it. */
-function Chart({ values, most, pointed }: ChartProps) {
+function Chart({ values, most }: { readonly values: readonly number[]; readonly most: number }) {
   const last = Math.max(1, values.length - 1);
   const y = (value = 0): number => 55 - (most > 0 ? (52 * value) / most : 0);
   const at = pointed.value;
@@ -134,7 +128,7 @@ function LineFigure({ line: { title, values, format } }: { readonly line: Line }
         <span class="big">{values.length > 0 ? format(values[Math.min(at, values.length - 1)] ?? 0) : '–'}</span>
         <span class="soft small push">most {format(most)}</span>
       </div>
-      <Chart values={values} most={most} pointed={pointed} />
+      <Chart values={values} most={most} />
     </figure>
   );
 }
@@ -161,26 +155,17 @@ function Drops({ drops }: Pick<Traffic, 'drops'>) {
       {counted.length === 0 ? (
         <p class="soft">Nothing was dropped since this member started.</p>
       ) : (
-        <table>
-          <thead>
-            <tr>
-              <th>Reason</th>
-              <th class="num">Since the start</th>
-              <th>What it means</th>
+        <Table columns={{ Reason: '', 'Since the start': 'num', 'What it means': '' }}>
+          {counted.map(({ reason, count, advice }) => (
+            <tr key={reason}>
+              <td>
+                <b>{reason}</b>
+              </td>
+              <td class="num">{num(count)}</td>
+              <td class="soft">{advice}</td>
             </tr>
-          </thead>
-          <tbody>
-            {counted.map(({ reason, count, advice }) => (
-              <tr key={reason}>
-                <td>
-                  <b>{reason}</b>
-                </td>
-                <td class="num">{num(count)}</td>
-                <td class="soft">{advice}</td>
-              </tr>
-            ))}
-          </tbody>
-        </table>
+          ))}
+        </Table>
       )}
     </>
   );

@@ -1,7 +1,7 @@
 import { isUint8Array } from 'node:util/types';
 import { type Handler, SERVICE } from '../../../core/calls/request.ts';
 import type { FeatureEvent } from '../../../core/protocol/built-in.ts';
-import { bytesOf, textOf } from '../../../core/util/bytes.ts';
+import { bytesOf, jsonOrNothing, textOf } from '../../../core/util/bytes.ts';
 import type { Clock } from '../../../core/util/clock.ts';
 import { rethrow } from '../../../core/util/error-helpers.ts';
 import { errorMessage } from '../../../core/util/error-message.ts';
@@ -273,7 +273,7 @@ export class Requests {
     const request = { to, requestKind: REQUEST_KIND.operator, data: bytesOf(JSON.stringify(body)), timeoutMs };
     const { answers } = await callLayer(this.#layers, 'messages', 'ask', request);
     return new Map(
-      answers.map(({ name, outcome, data }) => [name, outcome === OUTCOME.answer ? jsonOf(data) : undefined]),
+      answers.map(({ name, outcome, data }) => [name, outcome === OUTCOME.answer ? jsonOrNothing(data) : undefined]),
     );
   }
 
@@ -311,7 +311,7 @@ export class Requests {
   }
 
   async #answerOperator(data: Uint8Array): Promise<Reply> {
-    const answer = await this.operator?.(jsonOf(data)).catch(() => undefined);
+    const answer = await this.operator?.(jsonOrNothing(data)).catch(() => undefined);
     if (answer === undefined) return { outcome: OUTCOME.unable, data: bytesOf('it answers no such questions') };
     return { outcome: OUTCOME.answer, data: bytesOf(JSON.stringify(answer)) };
   }
@@ -342,14 +342,6 @@ export class Requests {
     } finally {
       this.#open--;
     }
-  }
-}
-
-function jsonOf(data: Uint8Array): unknown {
-  try {
-    return JSON.parse(textOf(data));
-  } catch {
-    return undefined;
   }
 }
 

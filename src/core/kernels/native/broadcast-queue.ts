@@ -6,12 +6,8 @@ import { nativeTable } from './digest.ts';
 import type { MemberTableHandle } from './member-table.ts';
 import { type KernelHandle, NativeKernel } from './native-kernel.ts';
 
-interface BroadcastQueueHandle extends KernelHandle {
-  enqueue(count: number): number;
+interface BroadcastQueueHandle extends KernelHandle, Pick<BroadcastQueue, 'enqueue' | 'fill' | 'invalidate' | 'prune'> {
   relay(table: MemberTableHandle, codec: Uint8Array, first: number, mayEvict: number): number;
-  fill(count: number, transmitLimit: number, userShare: number): number;
-  invalidate(key: number): void;
-  prune(lane: number, keep: number): void;
 }
 
 /** The broadcast queue in C++: native/kernels/broadcast_queue.hpp. */

@@ -1,6 +1,6 @@
 import { checkHistory } from './check-history.ts';
 import { type CallId, type Entry, nameOf, type ProcessId, type View } from './program.ts';
-import { type NetworkFaults, type Placement, splitOff, type Testbed } from './testbed.ts';
+import { type Placement, splitOff, type Testbed } from './testbed.ts';
 import { agreementProblem, membershipProblem } from './views.ts';
 import { Workload } from './workload.ts';
 
@@ -44,7 +44,7 @@ export class ChaosRun {
   slowestAgreementMs = 0;
   /** The number of roll calls that were repeated because a member was starved of CPU and declared dead. */
   repeatedRollCalls = 0;
-  readonly #testbed: Testbed;
+  readonly testbed: Testbed;
   readonly #workload: Workload;
   /** Running processes by name, the oldest first. */
   readonly #processes = new Map<string, Process>();
@@ -53,7 +53,7 @@ export class ChaosRun {
   readonly #receipts = new Map<CallId, number>();
 
   constructor(testbed: Testbed, seed: number) {
-    this.#testbed = testbed;
+    this.testbed = testbed;
     this.#workload = new Workload(seed);
   }
 
@@ -63,38 +63,30 @@ export class ChaosRun {
     const count = (this.#starts.get(name) ?? 0) + 1;
     const processId = `${name}#${count}`;
     this.#starts.set(name, count);
-    this.history.push({ type: 'started', processId, atMs: this.#testbed.nowMs });
-    await this.#testbed.start(placement, processId, (report) => {
+    this.history.push({ type: 'started', processId, atMs: this.testbed.nowMs });
+    await this.testbed.start(placement, processId, (report) => {
       if (report.type === 'received') this.#receipts.set(report.id, (this.#receipts.get(report.id) ?? 0) + 1);
-      this.history.push({ ...report, processId, atMs: this.#testbed.nowMs });
+      this.history.push({ ...report, processId, atMs: this.testbed.nowMs });
     });
     this.#processes.set(name, { processId, pausedUntilMs: 0 });
-    this.#testbed.perform(name, this.#workload.register(processId));
+    this.testbed.perform(name, this.#workload.register(processId));
   }
 
   async stop(name: string, how: 'leave' | 'kill'): Promise<void> {
     const { processId } = this.#process(name);
     this.#processes.delete(name);
-    await this.#testbed.stop(name, how);
-    this.history.push({ type: 'ended', processId, atMs: this.#testbed.nowMs });
+    await this.testbed.stop(name, how);
+    this.history.push({ type: 'ended', processId, atMs: this.testbed.nowMs });
   }
 
   pause(name: string, ms: number): void {
-    this.#process(name).pausedUntilMs = this.#testbed.nowMs + ms;
-    this.#testbed.pause(name, ms);
-  }
-
-  setClock(name: string, errorMs: number): void {
-    this.#testbed.setClock(name, errorMs);
-  }
-
-  setNetwork(faults: NetworkFaults): Promise<void> {
-    return this.#testbed.setNetwork(faults);
+    this.#process(name).pausedUntilMs = this.testbed.nowMs + ms;
+    this.testbed.pause(name, ms);
   }
 
   /** Lets `ms` pass, while a random member runs one operation every `everyMs`. */
   async work(ms: number, everyMs = 100): Promise<void> {
-    const testbed = this.#testbed;
+    const testbed = this.testbed;
     for (const endMs = testbed.nowMs + ms; testbed.nowMs < endMs; ) {
       const awake = [...this.#processes.values()].filter(({ pausedUntilMs }) => pausedUntilMs < testbed.nowMs);
       if (awake.length > 0) {
@@ -111,7 +103,7 @@ export class ChaosRun {
    * from dropping any instance.
    */
   async isolate(name: string, ms: number): Promise<void> {
-    const testbed = this.#testbed;
+    const testbed = this.testbed;
     testbed.perform(name, { kind: 'watch', isOn: true });
     await testbed.setNetwork({ isCut: splitOff(name) });
     await testbed.wait(ms);
@@ -124,7 +116,7 @@ export class ChaosRun {
    * Has the member `name` rotate the encryption key, waits for that call to end, and has all processes list their keys.
    */
   async rotate(name: string, key: string, isHealthy: boolean): Promise<void> {
-    const testbed = this.#testbed;
+    const testbed = this.testbed;
     const operation = this.#workload.rotate(this.#process(name).processId, key, isHealthy);
     testbed.perform(name, operation);
     for (const endMs = testbed.nowMs + REPAIR_MS; testbed.nowMs < endMs; await testbed.wait(POLL_MS.first))
@@ -138,7 +130,7 @@ export class ChaosRun {
    * guarantee.
    */
   async settle(mergeMs = MERGE_MS): Promise<void> {
-    const testbed = this.#testbed;
+    const testbed = this.testbed;
     const pausedUntilMs = Math.max(...[...this.#processes.values()].map((one) => one.pausedUntilMs));
     await testbed.wait(Math.max(0, pausedUntilMs - testbed.nowMs));
     await testbed.setNetwork({});
@@ -161,7 +153,7 @@ export class ChaosRun {
    * Waits for the members to agree, and records their views in the history. Returns false if they do not agree in time.
    */
   async #checkpoint(mergeMs: number): Promise<boolean> {
-    const testbed = this.#testbed;
+    const testbed = this.testbed;
     const healedMs = testbed.nowMs;
     let views = await this.#viewsWithout(membershipProblem, mergeMs);
     if (!membershipProblem(views)) views = await this.#viewsWithout(agreementProblem, REPAIR_MS);
@@ -179,7 +171,7 @@ export class ChaosRun {
    * a delivery report must tolerate.
    */
   #watchStarvation(): () => boolean {
-    const testbed = this.#testbed;
+    const testbed = this.testbed;
     const since = this.history.length;
     const before = [...this.#processes.keys()].map((name) => [name, testbed.starvedMs(name)] as const);
     const wasAccused = (name: string): boolean =>
@@ -190,7 +182,7 @@ export class ChaosRun {
   }
 
   async #callRoll(): Promise<Entry> {
-    const testbed = this.#testbed;
+    const testbed = this.testbed;
     const processIds = this.#processIds();
     const drawn = Array.from({ length: CALLERS_MAX / 2 }, () => this.#workload.pick(processIds));
     const callers = processIds.length <= CALLERS_MAX ? processIds : [...processIds.slice(-CALLERS_MAX / 2), ...drawn];
@@ -210,7 +202,7 @@ export class ChaosRun {
 
   /** Polls all members' views until `problemOf` finds no problem or `limitMs` has passed. Returns the last views. */
   async #viewsWithout(problemOf: (views: readonly View[]) => unknown, limitMs: number): Promise<View[]> {
-    const testbed = this.#testbed;
+    const testbed = this.testbed;
     const endMs = testbed.nowMs + limitMs;
     for (let pauseMs: number = POLL_MS.first; ; pauseMs = Math.min(1.25 * pauseMs, POLL_MS.max)) {
       const views = await Promise.all([...this.#processes.keys()].map((name) => testbed.view(name)));

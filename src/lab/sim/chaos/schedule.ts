@@ -82,13 +82,13 @@ export async function playSchedule(run: ChaosRun, steps: readonly Step[], { oper
   for (const step of steps) {
     if (step.kind === 'start') await run.start(step.placement);
     else if (step.kind === 'pause') run.pause(step.name, step.ms);
-    else if (step.kind === 'clock') run.setClock(step.name, step.ms);
+    else if (step.kind === 'clock') run.testbed.setClock(step.name, step.ms);
     else if (step.kind === 'isolate') await run.isolate(step.name, step.ms);
     else if (step.kind === 'rotate') await run.rotate(step.name, step.key, step.isHealthy);
     else if (step.kind === 'work') await run.work(step.ms, operationMs);
     else if (step.kind === 'settle') await run.settle();
     else if (step.kind === 'network')
-      await run.setNetwork({ loss: step.loss, isCut: step.shape && partitionOf(step.shape, step.salt) });
+      await run.testbed.setNetwork({ loss: step.loss, isCut: step.shape && partitionOf(step.shape, step.salt) });
     else await run.stop(step.name, step.kind);
   }
 }

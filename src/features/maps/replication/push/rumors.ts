@@ -1,6 +1,6 @@
 import { ByteWriter } from '../../../../core/util/byte-writer.ts';
 import { EntryReader, EntryWriter, entryBytesMax, MessageReader } from '../../reconcile/codec.ts';
-import type { Refused, StateEntry } from '../../reconcile/port.ts';
+import type { Refused, StateEntry, WriteName } from '../../reconcile/port.ts';
 import type { MapStore } from '../../store/map-store.ts';
 import type { RecordTable } from '../../store/record-table.ts';
 
@@ -24,10 +24,7 @@ interface Hot {
 }
 
 /** Identifies a record by the write that created it. */
-export interface RecordName {
-  readonly writer: string;
-  readonly sequence: number;
-}
+export type RecordName = Pick<WriteName, 'writer' | 'sequence'>;
 
 /**
  * Rumor mongering (Demers et al. 1987, §1.4). In the next ticks, each new record is sent to some other members. The
