@@ -10,10 +10,11 @@ import { casesWith, SUITES } from '../lab/bench/suites.ts';
 import { type LoadRound, loadRound } from '../lab/loadtest/compare.ts';
 import { checkMemory } from '../lab/loadtest/run.ts';
 import { benchPage, summarize, summaryText } from './bench-summary.ts';
+import { containerLimits } from './container.ts';
 import { EXIT_FAILED, integer, outputFile } from './options.ts';
 import { writeReport } from './output/delivery.ts';
 import { complain, printJson, printLines, warn } from './output/output.ts';
-import { containerLimits, cpuModel, hardware, provenanceOf } from './provenance.ts';
+import { cpuModel, hardware, provenanceOf } from './provenance.ts';
 
 interface BenchFlags {
   readonly json?: boolean;

@@ -14,11 +14,12 @@ import { checkMemory, estimateBytes, runLoadTest, scenarioOf } from '../lab/load
 import { DECLARATIONS_MS, killing, SCENARIOS, type Scenario, withLoss } from '../lab/loadtest/scenarios.ts';
 import { simulateLoadTest } from '../lab/loadtest/simulated.ts';
 import { demoteBackgroundThreads } from './background-threads.ts';
+import { containerLimits } from './container.ts';
 import { LoadTestProgress } from './loadtest-progress.ts';
 import { EXIT_FAILED, EXIT_INTERRUPTED, EXIT_USAGE, integer, interruptSignal, outputFile, ratio } from './options.ts';
 import { writeReport } from './output/delivery.ts';
 import { many, pad, padLeft, seconds, Terminal } from './output/terminal.ts';
-import { containerLimits, provenanceOf } from './provenance.ts';
+import { provenanceOf } from './provenance.ts';
 
 /** Reads `25` as seconds, and also `25s` or `2m`. */
 function wholeSeconds(max: number): (text: string) => number {

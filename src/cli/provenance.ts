@@ -1,25 +1,12 @@
 // What a report says about its origin: the machine, and the command that repeats the run.
-import { availableParallelism, cpus, totalmem } from 'node:os';
+import { availableParallelism, cpus } from 'node:os';
 import type { Command } from 'commander';
 import { chooseBackend } from '../core/kernels/backend.ts';
 import { VERSION } from '../core/util/version.ts';
+import { containerLimits } from './container.ts';
 
 /** These options choose where the results go, and affect no figure. */
 const OUTPUT_OPTIONS = ['json', 'html', 'cases', 'quiet'];
-
-/** Both fields are undefined when there is no limit. */
-interface ContainerLimits {
-  readonly memoryBytes?: number;
-  /** What this process has left of `memoryBytes`. process.availableMemory() would count the page cache as used. */
-  readonly freeBytes?: number;
-}
-
-/** The memory limit of this process's container. `node:os` describes the whole host. */
-export function containerLimits(): ContainerLimits {
-  const memoryBytes = process.constrainedMemory();
-  if (!(memoryBytes > 0 && memoryBytes < totalmem())) return {};
-  return { memoryBytes, freeBytes: Math.max(0, memoryBytes - process.memoryUsage.rss()) };
-}
 
 export function cpuModel(): string {
   return cpus()[0]?.model.trim() ?? 'unknown CPU';

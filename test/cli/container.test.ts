@@ -1,5 +1,6 @@
 import { expect, test, vi } from 'vitest';
-import { containerLimits, hardware } from '../../src/cli/provenance.ts';
+import { containerLimits } from '../../src/cli/container.ts';
+import { hardware } from '../../src/cli/provenance.ts';
 import { checkMemory } from '../../src/lab/loadtest/run.ts';
 
 const MIB = 2 ** 20;

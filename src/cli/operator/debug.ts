@@ -5,10 +5,10 @@ import { createTar } from 'nanotar';
 import { type AgentClient, AgentRefused } from '../../agent/client.ts';
 import { type LogLine, readableLine } from '../../agent/log.ts';
 import { time } from '../../agent/settings/kinds.ts';
+import { containerLimits } from '../container.ts';
 import { outputFile, parsedAs } from '../options.ts';
 import { writeReport } from '../output/delivery.ts';
 import { printJson } from '../output/output.ts';
-import { containerLimits } from '../provenance.ts';
 import { type ClientFlags, clientCommand, connect, untilInterrupted } from './client-command.ts';
 
 interface DebugFlags extends ClientFlags {

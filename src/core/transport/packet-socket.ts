@@ -1,7 +1,7 @@
 import type { Address } from '../util/address.ts';
 import { HearsayError } from '../util/errors.ts';
 import { fairSliceMs } from '../util/slice.ts';
-import { type Traffic } from './heartbeat-offload.ts';
+import type { Traffic } from './heartbeat-offload.ts';
 import type { TransportHandlers, TransportStats } from './transport.ts';
 
 export interface PacketHandlers extends Pick<TransportHandlers, 'turn' | 'error' | 'fault' | 'unreachable'> {

@@ -1,5 +1,5 @@
 import { HearsayError } from '../../core/util/errors.ts';
-import type { Group } from './groups.ts';
+import type { Group } from './group.ts';
 import { surveyStatus } from './status.ts';
 
 /** The polling interval of a wait. */

@@ -1,5 +1,5 @@
 import type { GossipEvent } from '../../core/protocol/base/types.ts';
-import type { Tally } from '../../features/layers/broadcast/tally.ts';
+import type { Tally } from '../../features/layers/broadcast/combine.ts';
 import { type BroadcastCounts, LATENCY_BUCKETS } from './types.ts';
 
 /** The payload of broadcasts. It is incompressible, so that it appears unchanged in a packet and can be found there. */

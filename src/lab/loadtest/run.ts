@@ -7,7 +7,7 @@ import { invalidArgument } from '../../core/util/error-helpers.ts';
 import { workerOptions } from '../../core/util/node-options.ts';
 import { Prng } from '../../core/util/prng.ts';
 import { KilledNodes } from './killed-nodes.ts';
-import { type ToThread } from './load-thread.ts';
+import type { ToThread } from './load-thread.ts';
 import { hasOneLoopbackAddress } from './loopback.ts';
 import { differencesOf, LATE_MS_MAX, type LoadTestReport, processFacts, reportOf, viewOf } from './report.ts';
 import { JOIN_MS, SCENARIOS, type Scenario, type Stage } from './scenarios.ts';

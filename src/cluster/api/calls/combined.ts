@@ -8,9 +8,9 @@ import {
   LIMIT_MAX,
   numberOf,
   numbersOf,
+  type Tally,
 } from '../../../features/layers/broadcast/combine.ts';
 import type { TreeAskRequest } from '../../../features/layers/broadcast/index.ts';
-import type { Tally } from '../../../features/layers/broadcast/tally.ts';
 import { framedArgument, msArgument, optionsArgument } from '../../input/arguments.ts';
 import { invalidValue } from '../../input/describe.ts';
 import type { TopicOptions } from '../topics/topics.ts';

@@ -6,7 +6,7 @@ import { invalidArgument } from '../../../core/util/error-helpers.ts';
 import { HearsayError } from '../../../core/util/errors.ts';
 import { AS_IS, MS } from '../../../core/util/options.ts';
 import type { CallSettings } from '../../../features/shards/caller.ts';
-import type { Group } from '../../../features/shards/groups.ts';
+import type { Group } from '../../../features/shards/group.ts';
 import { shardOfKey } from '../../../features/shards/hosts.ts';
 import {
   areHeaders,

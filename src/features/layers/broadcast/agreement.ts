@@ -1,8 +1,7 @@
 import type { LayerView, MemberDigest } from '../../../core/protocol/layer.ts';
 import { bytesOf, textOf } from '../../../core/util/bytes.ts';
 import type { Agreement } from '../reports/reports.ts';
-import { answersOf } from './combine.ts';
-import { membersOf, type Tally } from './tally.ts';
+import { answersOf, membersOf, type Tally } from './combine.ts';
 
 /** How outdated view.digest() can be, ms. The digest of the member list is cached for this long. */
 const DIGEST_AGE_MS = 1000;

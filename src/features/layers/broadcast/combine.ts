@@ -14,7 +14,7 @@ export const COMBINE = {
   first: 3,
 } as const;
 
-export interface Combination {
+interface Combination {
   /** A value of COMBINE. */
   readonly kind: number;
   /** Maximum number of answers that are kept, for `top` and `first`. */
@@ -33,7 +33,7 @@ export interface Answer {
 export const LIMIT_MAX = 100;
 /** The maximum number of distinct answers that a `count` keeps. */
 const ANSWERS_MAX = 64;
-const NAMES_MAX = 8;
+const ANSWER_NAMES_MAX = 8;
 /** The maximum size of a combined answer, bytes. Answers that do not fit are dropped from the end. */
 export const COMBINED_BYTES_MAX = 60_000;
 const NUMBERS = 3;
@@ -118,7 +118,7 @@ function counted(answers: readonly Answer[]): Answer[] {
     const key = latin1(answer.data);
     const known = byText.get(key);
     const members = answer.members + (known?.members ?? 0);
-    const names = [...(known?.names ?? []), ...answer.names].slice(0, NAMES_MAX);
+    const names = [...(known?.names ?? []), ...answer.names].slice(0, ANSWER_NAMES_MAX);
     byText.set(key, { members, names, data: answer.data });
   }
   return [...byText.values()].sort((a, b) => b.members - a.members);
@@ -168,4 +168,49 @@ export function parseRequest(data: Uint8Array): TreeRequest | undefined {
   const input = new ByteReader(data);
   const request = { kind: input.u8(), limit: input.u16(), requestKind: input.u8(), text: input.rest() };
   return input.ok ? request : undefined;
+}
+
+/** The maximum number of names of silent members in a tally. */
+export const NAMES_MAX = 16;
+export const NO_NAMES: readonly string[] = [];
+export const NO_ANSWER: Uint8Array = new Uint8Array(0);
+
+/** How many members have a message, or have answered a request. */
+export interface Tally {
+  readonly delivered: number;
+  /** Number of members that lack support for acks or, in the case of a request, have no answer to give. */
+  readonly unconfirmed: number;
+  readonly silent: number;
+  /** Names of some of the silent members. */
+  readonly names: readonly string[];
+  /** What the members have answered, combined; empty when nothing was asked. */
+  readonly answer: Uint8Array;
+}
+
+/** Gives all tallies one shape, because a second one makes V8 compile the path of a report again. */
+function tallyOf(delivered: number, unconfirmed: number, silent: number, names = NO_NAMES, answer = NO_ANSWER): Tally {
+  return { delivered, unconfirmed, silent, names, answer };
+}
+
+export const NOBODY: Tally = tallyOf(0, 0, 0);
+export const UNCONFIRMED: Tally = tallyOf(0, 1, 0);
+export const DELIVERED: Tally = tallyOf(1, 0, 0);
+
+/** Creates a tally of `count` silent members. `names` may name only some of them. */
+export function silentTally(count: number, ...names: readonly string[]): Tally {
+  return tallyOf(0, 0, count, names);
+}
+
+export function membersOf({ delivered, unconfirmed, silent }: Tally): number {
+  return delivered + unconfirmed + silent;
+}
+
+export function sumOf(a: Tally, b: Tally, combination: Combination | undefined): Tally {
+  return tallyOf(
+    a.delivered + b.delivered,
+    a.unconfirmed + b.unconfirmed,
+    a.silent + b.silent,
+    b.names.length === 0 ? a.names : a.names.concat(b.names).slice(0, NAMES_MAX),
+    combination === undefined ? NO_ANSWER : combine(combination, a.answer, b.answer),
+  );
 }

@@ -1,7 +1,19 @@
 import type { LayerPort, MemberRef, Places } from '../../../core/protocol/layer.ts';
 import { assert } from '../../../core/util/assert.ts';
 import { entriesOf, entryIdOf, SHORT_BATCH_BYTES_MAX } from '../../../core/wire/batch.ts';
-import { isPlausible, parseRequest, type TreeRequest } from './combine.ts';
+import {
+  DELIVERED,
+  isPlausible,
+  membersOf,
+  NAMES_MAX,
+  NOBODY,
+  parseRequest,
+  silentTally,
+  sumOf,
+  type Tally,
+  type TreeRequest,
+  UNCONFIRMED,
+} from './combine.ts';
 import type { TreeDelivery } from './delivery.ts';
 import type { Receivers } from './health.ts';
 import { ALONE, type Interval, inTurn, intervalAt, isInside, LEVEL_MAX, rangeOf } from './interval.ts';
@@ -17,7 +29,6 @@ import {
   type TreeMessage,
 } from './message.ts';
 import { PART_BYTES } from './part.ts';
-import { DELIVERED, membersOf, NAMES_MAX, NOBODY, silentTally, sumOf, type Tally, UNCONFIRMED } from './tally.ts';
 import { type Asked, askedOf, newTask, type Task } from './task.ts';
 import { STREAM_MIN_MS, type Timeouts } from './timeouts.ts';
 import { SILENT_MS } from './windows.ts';

@@ -6,7 +6,7 @@ import { type AnyCommand, type Command, refuseCommand } from '../command.ts';
 import type { Agreement } from '../reports/reports.ts';
 import { agreementOf } from './agreement.ts';
 import { Backlog } from './backlog.ts';
-import { ASKED, COMBINE, parseRequest, type TreeRequest } from './combine.ts';
+import { ASKED, COMBINE, parseRequest, type Tally, type TreeRequest } from './combine.ts';
 import { plainDelivery, type TreeDelivery } from './delivery.ts';
 import { DIGEST_BYTES_MAX, encodeDigest, missingFrom, Transfers } from './digest.ts';
 import { Forwarder, type ForwarderParts } from './forwarder.ts';
@@ -27,7 +27,6 @@ import {
 import { OrderedReceiver } from './order.ts';
 import { Outgoing } from './outgoing.ts';
 import { BroadcastReceiver, type TreeAnswerRequest } from './receiver.ts';
-import type { Tally } from './tally.ts';
 import { Timeouts } from './timeouts.ts';
 
 /** How many messages are kept at the same time, and how many bytes they may have together. */

@@ -2,7 +2,7 @@ import { ByteReader } from '../../../core/util/byte-reader.ts';
 import { ByteWriter } from '../../../core/util/byte-writer.ts';
 import { bytesOf } from '../../../core/util/bytes.ts';
 import { countEntries } from '../../../core/wire/batch.ts';
-import { NAMES_MAX, NO_ANSWER, NO_NAMES, type Tally } from './tally.ts';
+import { NAMES_MAX, NO_ANSWER, NO_NAMES, type Tally } from './combine.ts';
 
 /**
  * The kinds of message in the layer `broadcast` (docs/internals/wire.md §16). All numbers are little-endian.

@@ -3,14 +3,13 @@ import { assert } from '../../../core/util/assert.ts';
 import { bytesOf } from '../../../core/util/bytes.ts';
 import { Fifo } from '../../../core/util/fifo.ts';
 import { BATCH_ENTRY_BYTES, countEntries, cutBatch } from '../../../core/wire/batch.ts';
-import { ASKED, ASKED_PART, COMBINE, encodeRequest, type TreeRequest } from './combine.ts';
+import { ASKED, ASKED_PART, COMBINE, encodeRequest, type Tally, type TreeRequest } from './combine.ts';
 import type { Forwarder, ForwarderParts } from './forwarder.ts';
 import { idOf, type OwnMessage, PACKET_BYTES_MAX, type Place, REPORT_MS } from './message.ts';
 import { OrderedSender } from './order.ts';
 import { Parcel, type Post } from './parcel.ts';
 import { encodePart, PART_BYTES, partCount } from './part.ts';
 import { Stragglers } from './stragglers.ts';
-import type { Tally } from './tally.ts';
 import { STREAM_MIN_MS } from './timeouts.ts';
 import { PacketWindow, type Release, StreamWindow } from './windows.ts';
 

@@ -1,5 +1,5 @@
 import { BATCH_ENTRY_BYTES, BATCH_MESSAGES_MAX, SHORT_BATCH_BYTES_MAX, writeEntry } from '../../../core/wire/batch.ts';
-import type { Tally } from './tally.ts';
+import type { Tally } from './combine.ts';
 
 const NO_BYTES = new Uint8Array(0);
 

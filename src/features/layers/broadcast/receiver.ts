@@ -4,14 +4,13 @@ import { RecentIds } from '../../../core/util/recent-ids.ts';
 import { OUTCOME } from '../messages/requests.ts';
 import { ownList } from './agreement.ts';
 import { Assembly } from './assembly.ts';
-import { ASKED, ASKED_PART, combinedOf, type TreeRequest } from './combine.ts';
+import { ASKED, ASKED_PART, combinedOf, DELIVERED, silentTally, type TreeRequest, UNCONFIRMED } from './combine.ts';
 import type { TreeDelivery } from './delivery.ts';
 import type { Forwarder } from './forwarder.ts';
 import { BroadcastHistory } from './history.ts';
 import { ID_BYTES, type TreeMessage } from './message.ts';
 import type { OrderedReceiver } from './order.ts';
 import { parsePart } from './part.ts';
-import { DELIVERED, silentTally, UNCONFIRMED } from './tally.ts';
 
 /** The program's answer to a request that it received as an event. */
 export interface TreeAnswerRequest {

@@ -1,10 +1,10 @@
 import type { MemberRef } from '../../../core/protocol/layer.ts';
 import { assert } from '../../../core/util/assert.ts';
 import { Fifo } from '../../../core/util/fifo.ts';
+import type { Tally } from './combine.ts';
 import { Forwarder, type ForwarderParts, STRAGGLER_MS, stragglerAgeMs } from './forwarder.ts';
 import { type OwnMessage, ownMessage, SKIPPED_MAX, type TreeMessage } from './message.ts';
 import { MESSAGE_BYTES_MAX, PART_BYTES } from './part.ts';
-import type { Tally } from './tally.ts';
 import { Timeouts } from './timeouts.ts';
 import { PARTS_MAX, SILENT_MS, StreamWindow } from './windows.ts';
 
