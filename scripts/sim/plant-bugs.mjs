@@ -119,8 +119,8 @@ export const BUGS = [
     name: 'tombstones-take-room',
     what: 'tombstones count against the limit of values',
     file: 'src/features/maps/store/capacity.ts',
-    from: 'records: this.#values + 1,',
-    to: 'records: this.#values + this.#tombstones + 1,',
+    from: 'records: this.values + 1,',
+    to: 'records: this.values + this.#tombstones + 1,',
     trial: 'soak',
   },
   {

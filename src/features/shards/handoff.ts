@@ -40,7 +40,7 @@ export interface HandoffPort {
  */
 const HANDOFFS_MIN = 4;
 const HANDOFFS_FIRST = 8;
-const HANDOFFS_MAX = 64;
+export const HANDOFFS_MAX = 64;
 /** The window of concurrent handoffs stops growing when their states have this total size, bytes. */
 const WINDOW_BYTES = 64 * 1024 * 1024;
 /** A handoff is congested when it takes longer than both CONGESTED_MS and CONGESTED_FACTOR times the fastest one. */

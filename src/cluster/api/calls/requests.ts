@@ -81,7 +81,7 @@ export type RequestLayer = 'messages' | 'broadcast' | 'topics';
 export type RequestEvent = Extract<FeatureEvent, { readonly type: 'question' | 'request' }>;
 
 /** A request to more members than this never takes links, because it would open too many. */
-const ASKED_ON_LINKS_MAX = 64;
+export const ASKED_ON_LINKS_MAX = 64;
 const UNSENT = bytesOf('the request was not sent: too many others were open until its timeout');
 
 /**

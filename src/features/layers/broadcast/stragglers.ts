@@ -34,9 +34,9 @@ interface StragglerPollsPort {
 }
 
 /** A straggler that is further behind than this misses the next message, bytes. */
-const STRAGGLER_BYTES_MAX = MESSAGE_BYTES_MAX;
+export const STRAGGLER_BYTES_MAX = MESSAGE_BYTES_MAX;
 /** The same for a message whose sender waits for its report, and so for this member too. */
-const AWAITED_BYTES_MAX = 16 * MESSAGE_BYTES_MAX;
+export const AWAITED_BYTES_MAX = 16 * MESSAGE_BYTES_MAX;
 /**
  * A straggler stays out of the trees for at least this long, ms. That we reach it quickly does not show that the
  * forwarders do, and each return that fails holds up the others.

@@ -52,7 +52,7 @@ export interface SendersPort {
 /** Minimum time for which an envelope's id is remembered, ms. It may be forgotten sooner if a set is full. */
 const KEPT_MS = 90_000;
 /** Maximum number of ids in each of the two sets of EnvelopeIds. */
-const ENVELOPE_IDS_MAX = 131_072;
+export const ENVELOPE_IDS_MAX = 131_072;
 
 /**
  * Remembers the ids of received envelopes. The ids are kept in two sets, a current and an older one. When a new set is
