@@ -119,8 +119,8 @@ export const BUGS = [
     name: 'tombstones-take-room',
     what: 'tombstones count against the limit of values',
     file: 'src/features/maps/store/capacity.ts',
-    from: 'records: this.#values + 1,',
-    to: 'records: this.#values + this.#tombstones + 1,',
+    from: 'records: this.values + 1,',
+    to: 'records: this.values + this.#tombstones + 1,',
     trial: 'soak',
   },
   {
@@ -286,7 +286,7 @@ export const BUGS = [
   {
     name: 'expired-probe',
     what: 'a host answers a ping without waiting for the probe of its store, which expires before the next ping',
-    file: 'src/extensions/actors/store-health.ts',
+    file: 'src/extensions/actors/store-client.ts',
     from: '< VERIFIED_MS || this.probe()',
     to: '< VERIFIED_MS / 2 || (this.probe(), false)',
     trial: 'actors',

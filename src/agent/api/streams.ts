@@ -2,15 +2,12 @@ import { formatHostPort } from '../../core/util/address.ts';
 import { EventBuffer } from '../../core/util/event-buffer.ts';
 import type { ClusterEvent } from '../../index.ts';
 import type { AgentContext } from '../context.ts';
-import { jsonLines } from '../http/answers.ts';
-import type { Route } from '../http/port.ts';
-import { choiceOf, isOn } from '../http/query.ts';
-import type { LogLevel, LogLine } from '../log.ts';
-import { LOG_LEVELS, readableLine } from '../log.ts';
+import { choiceOf, isOn, jsonLines, type Route } from '../http/port.ts';
+import { LOG_LEVELS, type LogLevel, type LogLine, readableLine } from '../log.ts';
 import { EVENT_KINDS } from '../view/events.ts';
 import type { LiveEventKind } from '../view/messages.ts';
 import { instanceText } from '../view/text.ts';
-import { type StateName, stateOf } from './state.ts';
+import { type StateName, stateOf } from './member-shape.ts';
 
 /** Maximum number of lines that wait for a slow reader. Beyond that, the oldest are dropped. */
 const LINES_MAX = 1024;

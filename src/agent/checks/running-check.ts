@@ -1,8 +1,8 @@
 import type { Clock } from '../../core/util/clock.ts';
 import { Places } from '../../core/util/places.ts';
 import type { CheckDefinition, CheckStatus, CheckWay } from '../services/definition.ts';
-import { Probes } from './probes.ts';
 import { type CheckResult, OUTPUT_BYTES } from './result.ts';
+import { type ActiveWay, runCheck } from './run.ts';
 
 /**
  * Maximum numbers of script checks and of connection checks that run at the same time. A script costs a process, a
@@ -21,6 +21,63 @@ type RunWay = Exclude<CheckWay, { readonly type: 'ttl' | 'fixed' }>;
 export interface SavedCheck {
   /** For a TTL check: when its status was last reported, ms since 1970. */
   readonly reportedAt?: number | undefined;
+}
+
+/**
+ * The probes of one check that are in flight. There are at most two: the oldest, so that a hanging server reaches the
+ * timeout however often new probes start, and the newest, so that a server which has recovered is seen at once.
+ */
+class Probes {
+  readonly #clock: Clock;
+  readonly #slots: Places;
+  readonly #timeoutMs: number;
+  /** Oldest first. The result of a probe that is no longer listed is discarded. */
+  readonly #running: AbortController[] = [];
+  /** True while a probe waits for a slot. */
+  #isQueued = false;
+  #isStopped = false;
+
+  constructor(clock: Clock, slots: Places, timeoutMs: number) {
+    this.#clock = clock;
+    this.#slots = slots;
+    this.#timeoutMs = timeoutMs;
+  }
+
+  get isBusy(): boolean {
+    return this.#isQueued || this.#running.length > 0;
+  }
+
+  /** Runs a probe. Resolves with undefined when another probe takes its place, and after stop(). */
+  async run(way: ActiveWay): Promise<CheckResult | undefined> {
+    if (this.#isQueued) return undefined;
+    this.#isQueued = true;
+    const probe = new AbortController();
+    const result = await this.#slots.run(() => this.#start(way, probe));
+    const position = this.#running.indexOf(probe);
+    if (position < 0) return undefined;
+    // The result of an older probe must not overwrite this one.
+    for (const older of this.#running.splice(0, position)) older.abort();
+    this.#running.shift();
+    return result;
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    for (const probe of this.#running.splice(0)) probe.abort();
+  }
+
+  async #start(way: ActiveWay, probe: AbortController): Promise<CheckResult | undefined> {
+    this.#isQueued = false;
+    if (this.#isStopped) return undefined;
+    this.#running[1]?.abort();
+    this.#running.splice(1, 1, probe);
+    const forget = this.#clock.after(this.#timeoutMs, () => probe.abort());
+    try {
+      return await runCheck(way, this.#timeoutMs, probe.signal);
+    } finally {
+      forget();
+    }
+  }
 }
 
 /** What all checks of an agent share. */
@@ -50,7 +107,7 @@ export class RunningCheck {
   readonly definition: CheckDefinition;
   readonly #host: CheckHost;
   readonly #probes: Probes;
-  #status: CheckStatus;
+  status: CheckStatus;
   output: string;
   #successes = 0;
   #failures = 0;
@@ -67,16 +124,12 @@ export class RunningCheck {
   constructor(definition: CheckDefinition, host: CheckHost, before?: RunningCheck) {
     this.definition = definition;
     this.#host = host;
-    this.#status = before?.status ?? definition.status;
+    this.status = before?.status ?? definition.status;
     this.output = before?.output ?? '';
     if (before) [this.#failures, this.#isUnconfirmed] = [before.#failures, before.#isUnconfirmed];
     const slots = definition.way.type === 'script' ? host.scripts : host.connections;
     this.#probes = new Probes(host.clock, slots, definition.timeoutMs);
     this.#reportedMs = host.clock.now();
-  }
-
-  get status(): CheckStatus {
-    return this.#status;
   }
 
   /** When the status was last reported, ms since 1970. */
@@ -91,8 +144,8 @@ export class RunningCheck {
    */
   start(saved?: SavedCheck): void {
     const { way } = this.definition;
-    if (saved && way.type !== 'ttl' && this.#status !== 'critical') {
-      this.#status = 'critical';
+    if (saved && way.type !== 'ttl' && this.status !== 'critical') {
+      this.status = 'critical';
       this.#isUnconfirmed = true;
     }
     this.#watchCritical();
@@ -169,21 +222,21 @@ export class RunningCheck {
       if (this.#isUnconfirmed) this.#successes = successBeforePassing;
       this.#isUnconfirmed = false;
       this.#failures = 0;
-      this.#set(++this.#successes >= successBeforePassing ? status : this.#status, output);
+      this.#set(++this.#successes >= successBeforePassing ? status : this.status, output);
       return;
     }
     this.#successes = 0;
     this.#failures++;
     this.#isUnconfirmed &&= this.#failures < failuresBeforeCritical;
     if (this.#failures >= failuresBeforeCritical) this.#set('critical', output);
-    else if (this.#status === 'passing' && this.#failures >= failuresBeforeWarning) this.#set('warning', output);
-    else this.#set(this.#status, output);
+    else if (this.status === 'passing' && this.#failures >= failuresBeforeWarning) this.#set('warning', output);
+    else this.#set(this.status, output);
   }
 
   #set(status: CheckStatus, output: string): void {
-    const [isNew, hasNewOutput] = [status !== this.#status, output !== this.output];
+    const [isNew, hasNewOutput] = [status !== this.status, output !== this.output];
     this.output = output;
-    this.#status = status;
+    this.status = status;
     if (isNew) this.#watchCritical();
     this.#host.changed(this, isNew, hasNewOutput);
   }
@@ -191,7 +244,7 @@ export class RunningCheck {
   #watchCritical(): void {
     const { deregisterAfterMs } = this.definition;
     this.#forgetGivingUp();
-    if (this.#status === 'critical' && deregisterAfterMs > 0)
+    if (this.status === 'critical' && deregisterAfterMs > 0)
       this.#forgetGivingUp = this.#host.clock.after(deregisterAfterMs, () => this.#host.givenUp(this));
   }
 
@@ -202,7 +255,7 @@ export class RunningCheck {
   #expire(ttlMs: number): void {
     const leftMs = this.#reportedMs + ttlMs - this.#host.clock.now();
     // A check that was reported as critical keeps the reason that its program has given.
-    if (leftMs <= 0 && (this.#status !== 'critical' || this.output === ''))
+    if (leftMs <= 0 && (this.status !== 'critical' || this.output === ''))
       this.#set('critical', `nobody reported within ${ttlMs / 1000} s`);
     this.#forgetNext = this.#host.clock.after(leftMs > 0 ? leftMs : ttlMs, () => this.#expire(ttlMs));
   }

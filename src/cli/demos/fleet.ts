@@ -36,7 +36,7 @@ export interface FleetNode {
 
 export type FleetEvent = 'join' | 'alive' | 'suspect' | 'dead' | 'leave' | 'update' | 'message';
 /** `subject` is the member's name; for messages, the sender's. */
-export type FleetListener = (node: FleetNode, event: FleetEvent, subject: string) => void;
+type FleetListener = (node: FleetNode, event: FleetEvent, subject: string) => void;
 
 /**
  * Many real nodes in this process. Each has its own loopback address, UDP and TCP sockets, member table and
@@ -51,7 +51,8 @@ export class Fleet {
   readonly #listeners = new Set<FleetListener>();
   readonly #running = new Set<string>();
   #port = 0;
-  #udp: 'dgram' | 'batched' | undefined;
+  /** The kind of UDP sockets that the nodes use. */
+  udp: 'dgram' | 'batched' | undefined;
   /** True on systems with only the address 127.0.0.1 (macOS). Then each node has its own port. */
   #oneAddress = false;
 
@@ -127,11 +128,6 @@ export class Fleet {
     return this.#running.has(name);
   }
 
-  /** The kind of UDP sockets that the nodes use. */
-  get udp(): 'dgram' | 'batched' | undefined {
-    return this.#udp;
-  }
-
   get running(): FleetNode[] {
     return this.nodes.filter((node) => !node.cluster.isStopped);
   }
@@ -181,7 +177,7 @@ export class Fleet {
     const { host, port } = this.#hostPort(index);
     const ip = Uint8Array.from(host.split('.').map(Number));
     const transport = new NetTransport({ bind: { ip, port }, udp: this.#options.udp ?? 'auto' });
-    this.#udp = transport.udp;
+    this.udp = transport.udp;
     return transport;
   }
 
@@ -195,4 +191,64 @@ export class Fleet {
   async probeAddresses(): Promise<void> {
     this.#oneAddress = await hasOneLoopbackAddress();
   }
+}
+
+/** The expected event did not happen in time. */
+export class DidNotHappen extends Error {}
+/** The user has pressed Ctrl-C. */
+export class Interrupted extends Error {}
+
+const TICK_MS = 80;
+
+interface WaitOptions {
+  readonly timeoutMs: number;
+  readonly signal: AbortSignal;
+  /** Describes the awaited event. It is used in the error message after a timeout. */
+  readonly what: string;
+  /** Gets every event of the fleet while waiting. */
+  readonly listener?: FleetListener;
+  /** Called regularly, for live output. */
+  readonly tick?: () => void;
+}
+
+/** Resolves when `isDone` returns true. `isDone` is checked after each event of the fleet, and every TICK_MS. */
+export function waitUntil(fleet: Fleet, isDone: () => boolean, options: WaitOptions): Promise<void> {
+  const { signal, listener, tick } = options;
+  return new Promise((resolve, reject) => {
+    const end = (error?: Error): void => {
+      forget();
+      clearInterval(ticker);
+      clearTimeout(limit);
+      signal.removeEventListener('abort', interrupt);
+      if (error === undefined) resolve();
+      else reject(error);
+    };
+    const interrupt = (): void => end(new Interrupted());
+    const forget = fleet.listen((node, event, subject) => {
+      listener?.(node, event, subject);
+      if (isDone()) end();
+    });
+    const ticker = setInterval(() => {
+      tick?.();
+      if (isDone()) end();
+    }, TICK_MS);
+    const limit = setTimeout(
+      () => end(new DidNotHappen(`${options.what} did not happen within ${Math.round(options.timeoutMs / 1000)} s`)),
+      options.timeoutMs,
+    );
+    signal.addEventListener('abort', interrupt);
+    if (signal.aborted) interrupt();
+    else if (isDone()) end();
+  });
+}
+
+/** A pause that Ctrl-C ends. */
+export function pause(fleet: Fleet, ms: number, signal: AbortSignal, tick?: () => void): Promise<void> {
+  const until = performance.now() + ms;
+  return waitUntil(fleet, () => performance.now() >= until, {
+    timeoutMs: ms + 60_000,
+    signal,
+    what: 'a pause',
+    ...(tick === undefined ? {} : { tick }),
+  });
 }

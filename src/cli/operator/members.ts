@@ -1,6 +1,5 @@
 import { type Command, InvalidArgumentError, Option } from 'commander';
-import { type ConsulMember, toConsul } from '../../agent/api/member-shape.ts';
-import { STATE_NAMES } from '../../agent/api/state.ts';
+import { type ConsulMember, STATE_NAMES, toConsul } from '../../agent/api/member-shape.ts';
 import type { EventLine } from '../../agent/api/streams.ts';
 import type { AgentClient } from '../../agent/client.ts';
 import { InputError } from '../../agent/input/text.ts';
@@ -10,8 +9,7 @@ import { parseList, parsePairs } from '../../core/util/parse.ts';
 import { printable } from '../../core/util/printable.ts';
 import type { ZoneInfo } from '../../index.ts';
 import { pattern } from '../options.ts';
-import { printJson, printJsonText, warn } from '../output/output.ts';
-import { alignedRows } from '../output/table.ts';
+import { alignedRows, printJson, printJsonText, warn } from '../output/output.ts';
 import { Terminal } from '../output/terminal.ts';
 import { type ClientFlags, clientCommand, connect, untilInterrupted } from './client-command.ts';
 

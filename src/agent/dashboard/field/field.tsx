@@ -1,12 +1,12 @@
 import { useSignal } from '@preact/signals';
+import type { ComponentChildren } from 'preact';
 import { useEffect, useLayoutEffect, useMemo, useRef } from 'preact/hooks';
-import { palette } from '../scheme.ts';
+import { type Palette, palette } from '../scheme.ts';
 import type { Picture } from '../state/picture.ts';
+import { num, shortened } from '../text.ts';
 import { findMember, walk } from './find.ts';
-import { Names, Tip } from './labels.tsx';
-import { type Block, type FieldLayout, layField } from './layout.ts';
+import { type Block, type FieldLayout, layField, spotOf } from './layout.ts';
 import { type Order, orderMembers } from './order.ts';
-import { Overlay, RINGS_MAX } from './overlay.ts';
 import { type Colouring, isSameColouring, MARGIN, paintCells, paintMarks } from './paint.ts';
 import { useSpace } from './space.ts';
 
@@ -14,6 +14,146 @@ import { useSpace } from './space.ts';
  * The order of the members. It is kept outside the component, so that members have the same positions in every view.
  */
 let order: { readonly run: string; readonly of: Order } | undefined;
+
+const px = (length: number): string => `${length}px`;
+
+interface NamesProps {
+  readonly layout: FieldLayout;
+  readonly block: Block;
+  readonly note: ((block: Block) => string) | undefined;
+}
+
+const RING_MS = 900;
+/** Maximum number of ring animations at the same time. */
+const RINGS_MAX = 32;
+
+interface Scene {
+  readonly context: CanvasRenderingContext2D;
+  readonly layout: FieldLayout;
+  readonly palette: Palette;
+  /** Members with a frame around them. */
+  readonly framed: readonly number[];
+}
+
+/**
+ * Draws everything that follows the pointer or is animated. It has its own canvas, so that the cells need no repaint
+ * for it.
+ */
+class Overlay {
+  readonly #isStill = matchMedia('(prefers-reduced-motion: reduce)').matches;
+  #scene: Scene | undefined;
+  #rings: { readonly id: number; readonly colour: string; readonly startedAt: number }[] = [];
+  #frame = 0;
+
+  show(scene: Scene): void {
+    this.#scene = scene;
+    this.#draw();
+  }
+
+  /** Starts a ring that grows and fades, to show that something has happened to this member. */
+  ring(id: number, colour: string): void {
+    if (this.#isStill || this.#rings.length >= RINGS_MAX) return;
+    this.#rings.push({ id, colour, startedAt: performance.now() });
+    this.#frame ||= requestAnimationFrame(() => this.#draw());
+  }
+
+  end(): void {
+    cancelAnimationFrame(this.#frame);
+  }
+
+  #draw(): void {
+    cancelAnimationFrame(this.#frame);
+    this.#frame = 0;
+    if (!this.#scene) return;
+    const { context, layout, palette, framed } = this.#scene;
+    const { canvas } = context;
+    const now = performance.now();
+    context.save();
+    context.resetTransform();
+    context.clearRect(0, 0, canvas.width, canvas.height);
+    context.restore();
+    context.lineWidth = 2;
+    context.strokeStyle = palette.ink;
+    for (const id of framed) {
+      const [x, y] = spotOf(layout, id);
+      context.strokeRect(x - 2, y - 2, layout.cell - layout.gap + 4, layout.cell - layout.gap + 4);
+    }
+    this.#rings = this.#rings.filter(({ startedAt }) => now - startedAt < RING_MS);
+    for (const { id, colour, startedAt } of this.#rings) {
+      const [x, y] = spotOf(layout, id);
+      const age = (now - startedAt) / RING_MS;
+      context.globalAlpha = 1 - age;
+      context.strokeStyle = colour;
+      context.beginPath();
+      context.arc(x + layout.cell / 2, y + layout.cell / 2, 4 + 26 * age, 0, 2 * Math.PI);
+      context.stroke();
+    }
+    context.globalAlpha = 1;
+    if (this.#rings.length > 0) this.#frame = requestAnimationFrame(() => this.#draw());
+  }
+}
+
+/**
+ * Shows the name of a zone beside its cells, or above them on a phone. When each service has its own row, it also shows
+ * the name of the service.
+ */
+function Names({ layout, block, note }: NamesProps) {
+  const { zone, service, ids } = block.group;
+  const [zoneWidth, serviceWidth] = layout.gutters;
+  const hasRows = serviceWidth > 0;
+  const name = zone || (hasRows ? '' : service);
+  const count = layout.blocks.reduce((sum, { group }) => sum + (group.zone === zone ? group.ids.length : 0), 0);
+  const middle = block.y + (layout.cell - layout.gap) / 2;
+  return (
+    <>
+      {block.isFirst && name && (
+        <div
+          class={layout.isNarrow ? 'zone is-above' : 'zone'}
+          style={{
+            top: px(block.y - (layout.isNarrow ? 20 : 0)),
+            width: layout.isNarrow ? undefined : px(zoneWidth - 8),
+          }}
+        >
+          <b title={name}>{shortened(name, ((layout.isNarrow ? layout.width - 48 : zoneWidth) - 8) / 8)}</b>
+          <span>{note?.(block) ?? num(zone ? count : ids.length)}</span>
+        </div>
+      )}
+      {hasRows && (
+        <div
+          class="zone service"
+          title={service}
+          style={{ top: px(middle - 8), left: px(zoneWidth), width: px(serviceWidth - 8) }}
+        >
+          {shortened(service, (serviceWidth - 8) / 7)}
+        </div>
+      )}
+    </>
+  );
+}
+
+interface TipProps {
+  readonly layout: FieldLayout;
+  readonly id: number;
+  readonly children: ComponentChildren;
+}
+
+/** A tooltip beside a cell, on the side that has more space. */
+function Tip({ layout, id, children }: TipProps) {
+  const [x, y] = spotOf(layout, id);
+  const gutter = layout.gutters[0] + layout.gutters[1];
+  const isRight = x < layout.width / 2;
+  return (
+    <div
+      class="tip"
+      style={{
+        [isRight ? 'left' : 'right']: px(isRight ? gutter + x + layout.cell + 10 : layout.width - x + 10),
+        top: px(y),
+      }}
+    >
+      {children}
+    </div>
+  );
+}
 
 function orderOf({ run, members }: Picture): Order {
   order = { run, of: orderMembers(members, order?.run === run ? order.of : undefined) };

@@ -1,7 +1,7 @@
 import { signal } from '@preact/signals';
 import type { Traffic } from '../../view/messages.ts';
 import { Part, useAnswer } from '../parts/answer.tsx';
-import { Chart } from '../parts/chart.tsx';
+import { Table } from '../parts/table.tsx';
 import type { Picture } from '../state/picture.ts';
 import { age, clock, num, short, size } from '../text.ts';
 
@@ -19,6 +19,43 @@ const QUEUES: Readonly<Record<string, string>> = {
   broadcasts: 'Broadcasts',
   events: 'Events for the program',
 };
+
+/** A line chart whose y range starts at zero. It has no axes, because its numbers are shown beside it. */
+function Chart({ values, most }: { readonly values: readonly number[]; readonly most: number }) {
+  const last = Math.max(1, values.length - 1);
+  const y = (value = 0): number => 55 - (most > 0 ? (52 * value) / most : 0);
+  const at = pointed.value;
+  const point = ({ clientX, currentTarget }: PointerEvent): void => {
+    const { left, width } = (currentTarget as Element).getBoundingClientRect();
+    pointed.value = Math.max(0, Math.min(values.length - 1, Math.round(((clientX - left) / width) * last)));
+  };
+  const leave = (): void => {
+    pointed.value = undefined;
+  };
+  return (
+    <svg
+      class="chart"
+      viewBox={`0 0 ${last} 56`}
+      preserveAspectRatio="none"
+      aria-hidden="true"
+      onPointerMove={point}
+      onPointerLeave={leave}
+    >
+      <path d={`M0 55.5H${last}`} stroke="var(--line)" />
+      <polyline
+        points={values.map((value, i) => `${i},${y(value)}`).join(' ')}
+        stroke="var(--alive-ink)"
+        stroke-width="1.5"
+      />
+      {at !== undefined && (
+        <>
+          <path d={`M${at} 0V56`} stroke="var(--soft)" />
+          <path d={`M${at} ${y(values[at])}v0`} stroke="var(--alive-ink)" stroke-width="6" stroke-linecap="round" />
+        </>
+      )}
+    </svg>
+  );
+}
 
 export function TrafficView({ picture: { agent } }: { readonly picture: Picture }) {
   const traffic = useAnswer<Traffic>('traffic', ({ everyMs }) => everyMs);
@@ -91,7 +128,7 @@ function LineFigure({ line: { title, values, format } }: { readonly line: Line }
         <span class="big">{values.length > 0 ? format(values[Math.min(at, values.length - 1)] ?? 0) : '–'}</span>
         <span class="soft small push">most {format(most)}</span>
       </div>
-      <Chart values={values} most={most} pointed={pointed} />
+      <Chart values={values} most={most} />
     </figure>
   );
 }
@@ -118,26 +155,17 @@ function Drops({ drops }: Pick<Traffic, 'drops'>) {
       {counted.length === 0 ? (
         <p class="soft">Nothing was dropped since this member started.</p>
       ) : (
-        <table>
-          <thead>
-            <tr>
-              <th>Reason</th>
-              <th class="num">Since the start</th>
-              <th>What it means</th>
+        <Table columns={{ Reason: '', 'Since the start': 'num', 'What it means': '' }}>
+          {counted.map(({ reason, count, advice }) => (
+            <tr key={reason}>
+              <td>
+                <b>{reason}</b>
+              </td>
+              <td class="num">{num(count)}</td>
+              <td class="soft">{advice}</td>
             </tr>
-          </thead>
-          <tbody>
-            {counted.map(({ reason, count, advice }) => (
-              <tr key={reason}>
-                <td>
-                  <b>{reason}</b>
-                </td>
-                <td class="num">{num(count)}</td>
-                <td class="soft">{advice}</td>
-              </tr>
-            ))}
-          </tbody>
-        </table>
+          ))}
+        </Table>
       )}
     </>
   );
