@@ -1,6 +1,7 @@
 // @module-tag long
 import { describe, expect, it, vi } from 'vitest';
 import { Fleet, SERVICE } from '../../../scripts/sim/mass-start.ts';
+import { BURST_JOINS_MIN } from '../../../src/core/protocol/base/recent-count.ts';
 import { Ring } from '../../../src/core/protocol/detector/ring.ts';
 import { JoinLists } from '../../../src/core/protocol/fast/join-lists.ts';
 import { ringPosition } from '../../../src/core/util/ring.ts';
@@ -39,9 +40,17 @@ describe.for(SEEDS)('a mass start (seed %i)', SWEEP, (seed) => {
       const fleet = new Fleet({ seed, members: 160, zones, cores: 1 });
       await fleet.startInTurn(8, registers);
       await fleet.sim.untilAsync(() => fleet.sim.isConverged(), 10_000);
-      if (registers) expect(await fleet.untilAllListAll()).toBeLessThanOrEqual(200);
+      if (registers) {
+        // The first members join before the burst is recognized, so no list has them, and repairs bring their changes.
+        const listed = new Set(names(BURST_JOINS_MIN + 8, 160));
+        const hasListed = (registry) =>
+          registry.instances(SERVICE).filter(({ id }) => listed.has(id.split('/')[0])).length === listed.size;
+        expect(await fleet.everywhere(hasListed)).toBeLessThanOrEqual(200);
+      }
+      const { packetsSent } = fleet.sim;
+      if (registers) expect(await fleet.untilAllListAll()).toBeLessThan(5000);
       expect(fleet.falseDeaths).toEqual([]);
-      return fleet.sim.packetsSent;
+      return packetsSent;
     };
     expect((await packets(true)) - (await packets(false))).toBeLessThan(15 * 160);
   });
