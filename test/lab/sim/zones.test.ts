@@ -141,6 +141,20 @@ test.each([0, 1, 2])('an update crosses at once although all relays but %i leave
   expect(sim.until(() => others.every(({ engine }) => engine.member('rome-5').stalled), 15_000)).toBeLessThan(300);
 });
 
+test.each([0, 1, 2])('an update is repeated after later ones when all receivers but %i were dead', (staying) => {
+  const { sim } = zonedCluster({ sizes: [6, 12], lineMs: LINE_MS });
+  sim.run(5000);
+  for (const relay of [0, 1, 2].filter((n) => n !== staying)) sim.crash(`paris-${relay}`);
+  const changed = [3, 4, 5, 6, 7, 8, 9, 10, 11].map((n) => `rome-${n}`);
+  for (const name of changed) {
+    sim.act(name, (engine, nowMs) => engine.setStalled(nowMs, true));
+    sim.run(25);
+  }
+  const others = sim.up.filter(({ name }) => zoneOfName(name) === 'paris');
+  const knowsAll = ({ engine }) => changed.every((name) => engine.member(name).stalled);
+  expect(sim.until(() => others.every(knowsAll), 15_000)).toBeLessThan(1000);
+});
+
 test.each([1, 5])('a relay in a zone of %i gives up its role while it is stalled, and then resumes it', (size) => {
   const { sim, lines } = zonedCluster({ sizes: [3, size], lineMs: LINE_MS, tuning: { pushPullIntervalMs: 0 } });
   const steadyBytes = () => {

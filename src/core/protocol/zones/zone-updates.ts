@@ -24,6 +24,13 @@ interface Bucket {
   leftMs: number;
 }
 
+/** The updates of one tick by receiver, and our zone's relays at that time. */
+interface Sent {
+  readonly batches: Map<number, UpdateBatch>;
+  readonly atMs: number;
+  readonly relays: readonly number[];
+}
+
 /**
  * Forwards our zone's updates to the other zones. The relays share the work: a hash of the name of the update's subject
  * selects which of our relays send the update, and which remote relays receive it. A receiving relay spreads the update
@@ -35,8 +42,8 @@ export class ZoneUpdates {
   readonly #zones: Zones;
   /** Waiting updates by the slot of their receiver. */
   readonly #waiting = new Map<number, UpdateBatch>();
-  /** The updates that were sent last, by receiver, with the time and with our zone's relays at that time. */
-  #last: { batches: Map<number, UpdateBatch>; atMs: number; relays: readonly number[] } | undefined;
+  /** What we have sent lately, the newest first. */
+  #sent: Sent[] = [];
   #isPaused = false;
   /** Deaths have a bucket of their own, so that frequent changes of offers never delay them. */
   readonly #alive: Bucket = { left: MESSAGES_AT_ONCE, leftMs: 0 };
@@ -81,11 +88,10 @@ export class ZoneUpdates {
 
   /** A receiver that is gone may not have spread our last updates, so another relay of its zone gets them. */
   #redirectIfReceiver(nowMs: number, goneSlot: number): void {
-    const last = this.#last && nowMs - this.#last.atMs <= DETECTION_MS ? this.#last.batches : undefined;
-    for (const batches of [this.#waiting, last]) {
-      const batch = batches?.get(goneSlot);
+    for (const batches of [this.#waiting, ...this.#recent(nowMs).map((sent) => sent.batches)]) {
+      const batch = batches.get(goneSlot);
       if (batch === undefined) continue;
-      batches?.delete(goneSlot);
+      batches.delete(goneSlot);
       const other = this.#zones.relays(this.#zones.zoneAt(goneSlot)).find((relay) => relay !== goneSlot);
       if (other !== undefined) batchOf(this.#waiting, other).prepend(batch);
     }
@@ -94,10 +100,15 @@ export class ZoneUpdates {
 
   /** A relay that had already failed did not send its copy of our last updates, so we send a second one. */
   #repeatIfRelay(nowMs: number, deadSlot: number): void {
-    const last = this.#last;
-    if (!last?.relays.includes(deadSlot) || nowMs - last.atMs > DETECTION_MS) return;
-    for (const [to, batch] of last.batches) batchOf(this.#waiting, to).prepend(batch);
-    this.#last = undefined;
+    for (const { batches, relays } of this.#recent(nowMs)) {
+      if (!relays.includes(deadSlot)) continue;
+      for (const [to, batch] of batches) batchOf(this.#waiting, to).prepend(batch);
+      batches.clear();
+    }
+  }
+
+  #recent(nowMs: number): Sent[] {
+    return this.#sent.filter(({ atMs }) => nowMs - atMs <= DETECTION_MS);
   }
 
   #mayPass(nowMs: number, bucket: Bucket): boolean {
@@ -116,10 +127,11 @@ export class ZoneUpdates {
   tick(nowMs: number): void {
     this.#isPaused = this.#waiting.size > 0;
     if (!this.#isPaused) return;
-    this.#last = { batches: new Map(), atMs: nowMs, relays: [...this.#zones.relays(this.#zones.own)] };
+    const sent: Sent = { batches: new Map(), atMs: nowMs, relays: [...this.#zones.relays(this.#zones.own)] };
+    this.#sent = [sent, ...this.#recent(nowMs)];
     for (const [slot, batch] of this.#waiting) {
       // Repeating several packets would double a flood.
-      if (batch.bytes <= this.#outbox.updateCapacity) batchOf(this.#last.batches, slot).prepend(batch);
+      if (batch.bytes <= this.#outbox.updateCapacity) batchOf(sent.batches, slot).prepend(batch);
       batch.send(this.#outbox, [slot]);
     }
     this.#waiting.clear();
