@@ -81,6 +81,15 @@ describe('spread()', () => {
     expect(sim.up.flatMap((node) => node.messages())).toEqual([]);
   });
 
+  it('spreads a test rumor at a steady rate, not in rounds', LONG, async () => {
+    const sim = together(100);
+    const rumor = await admin(sim).rumor();
+    await sim.runAsync(3000);
+    const timesMs = [...(await admin(sim).spread(rumor)).arrivals.values()].sort((a, b) => a - b);
+    // The logistic curve gives 310 ms, and rounds give 800 ms.
+    expect(timesMs[50]).toBeLessThan(550);
+  });
+
   it('follows a broadcast of a program', async () => {
     const sim = together(10);
     await sim.cluster('n4').broadcast('hello');

@@ -31,7 +31,9 @@ export class LayerGossip {
   add(layer: number, message: Uint8Array, done: () => void): void {
     if (this.#items.length >= MESSAGES_MAX) this.#items.shift()?.done();
     this.#items.push({ layer, message, done, sent: 0 });
-    if (!this.#isScheduled) this.#schedule(this.#context.timers.nowMs);
+    const { config, prng, timers } = this.#context;
+    // After a whole interval, all members would send in step, and the message would spread half as fast.
+    if (!this.#isScheduled) this.#schedule(timers.nowMs + 1 + prng.below(config.gossipIntervalMs));
   }
 
   /** Removes the messages of a layer that was stopped. */
@@ -52,12 +54,12 @@ export class LayerGossip {
       (sent === 0 || item.sent >= limit ? finished : unfinished).push(item);
     }
     this.#items = unfinished;
-    if (this.#items.length > 0) this.#schedule(nowMs);
+    if (this.#items.length > 0) this.#schedule(nowMs + config.gossipIntervalMs);
     for (const { done } of finished) done();
   }
 
-  #schedule(nowMs: number): void {
+  #schedule(atMs: number): void {
     this.#isScheduled = true;
-    this.#context.timers.schedule(nowMs + this.#context.config.gossipIntervalMs, TIMER.layerGossip, 0);
+    this.#context.timers.schedule(atMs, TIMER.layerGossip, 0);
   }
 }
