@@ -227,12 +227,17 @@ async function roll([first, ...rounds]: readonly string[], variables: Variables)
       .poll(async () => (await agent.ask('GET', '/v1/kv/?keys')).json(), POLL)
       .toEqual([...history.kv].sort());
   expect(history.deaths).toEqual([]);
-  const wrong = [...history.expected].flatMap(([id, lives]) => {
-    const received = history.received.get(id) ?? [];
-    const isRight = new Set(received).size === received.length && lives.every((life) => received.includes(life));
-    return isRight && history.delivered.has(id) ? [] : [{ id, lives, received }];
-  });
-  expect(wrong).toEqual([]);
+  const wrong = () =>
+    [...history.expected].flatMap(([id, lives]) => {
+      const received = history.received.get(id) ?? [];
+      const isRight = new Set(received).size === received.length && lives.every((life) => received.includes(life));
+      const delivered = history.delivered.get(id);
+      return isRight && delivered !== undefined
+        ? []
+        : [`${id}: for ${lives}; got by ${received}; counted ${delivered}`];
+    });
+  // A newcomer holds a sender's first ordered message for up to 5 s. If it is busy, the sender's report ends earlier.
+  await expect.poll(() => wrong().join('\n'), POLL).toBe('');
   expect([...history.expected.values()].flat().length).toBeGreaterThan(all.length * WRITES_PER_STEP);
 }
 
