@@ -205,6 +205,14 @@ describe('the order of broadcasts', () => {
     for (const [name, list] of heard) expect(list, name).toEqual(name === 'n0' ? [] : lengths);
   });
 
+  it('does not delay the report of the message after a long one', async () => {
+    const sim = together(3);
+    const startMs = sim.nowMs;
+    for (const length of [10, 70_000, 20, 30])
+      expect((await sim.cluster('n0').broadcast(new Uint8Array(length), { order: 'sender' })).delivered).toBe(2);
+    expect(sim.nowMs - startMs).toBeLessThan(100);
+  });
+
   it('does not make a process wait for messages from before its start', async () => {
     const sim = together(20);
     await sim.cluster('n0').broadcast('first', { order: 'sender' });

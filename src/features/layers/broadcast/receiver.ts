@@ -139,7 +139,8 @@ export class BroadcastReceiver {
     done: (isDelivered: boolean) => void,
   ): void {
     const pass = (): void => done(this.#pass(id, origin, data, isBatch));
-    if (place === undefined) pass();
+    // Our own messages come in order, and a long one never comes this way: the next one would wait for it in vain.
+    if (place === undefined || origin === this.#port.self.name) pass();
     else if (!this.#ordered.add(nowMs, id, place, data.length, pass)) {
       this.#port.refuse();
       this.#delivery.missed?.(origin);
