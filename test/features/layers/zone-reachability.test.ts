@@ -31,6 +31,20 @@ test('a member that was away learns that a zone has returned meanwhile', () => {
   for (const name of ['paris-0', 'paris-6']) expect(zoneEvents.get(name)).toEqual(['lost rome', 'back rome']);
 });
 
+test('a zone that returns is not lost again by a relay that has not heard it yet', () => {
+  const { sim, lines, zoneEvents } = zonedCluster({ sizes: [4, 4], history: 0 });
+  lines.cut.add('rome');
+  // The pauses shift the relays' heartbeats against each other.
+  for (const i of [0, 1, 2]) for (const zone of ['paris', 'rome']) sim.pause(`${zone}-${i}`, 1000 + 300 * i);
+  sim.run(20_000);
+  lines.cut.clear();
+  sim.run(5000);
+  for (const { name } of sim.up) {
+    const other = name.startsWith('rome') ? 'paris' : 'rome';
+    expect(zoneEvents.get(name), name).toEqual([`lost ${other}`, `back ${other}`]);
+  }
+});
+
 test('an outage that the relays know nothing of ends only on the report of one that hears the zone', () => {
   const [member, relay] = [new ZoneLink(0), new ZoneLink(1000)];
   member.setEpoch(0, 1);

@@ -185,6 +185,8 @@ export class ZoneLink {
     this.lostMs = nowMs;
     // The lag of a lost zone tells other relays the age of the outage, so it must not include an earlier difference.
     if (linkEpoch % 2 === 1) this.#equalMs = Math.max(this.#equalMs, nowMs - NOTICED_MS);
+    // Some relay hears the zone. Our own silence dates from the outage, and must not lose the zone again.
+    else this.onConfirmed(nowMs);
     this.linkEpoch = linkEpoch;
     // Exchange member lists soon, because many updates were probably missed while the zone was unreachable.
     this.exchangeSoon(nowMs);
