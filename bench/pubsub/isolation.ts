@@ -85,7 +85,7 @@ async function rowOf(testbed: NamespaceTestbed, fault: string): Promise<string> 
   const before = await rss();
   await FAULTS[fault]?.(testbed);
   await testbed.member('sender').evaluate(send, LOAD);
-  const grown = (await rss()).map((bytes, i) => ((bytes - (before[i] as number)) / 1e6).toFixed(0));
+  const grown = (await rss()).map((bytes, i) => Math.round((bytes - (before[i] as number)) / 1e6));
   await testbed.wait(P99_MS_MAX);
   const heard = await Promise.all(
     ['b', 'c'].map((name) => testbed.member(name).evaluate(({ latenciesMs }: Listening) => latenciesMs)),
