@@ -58,7 +58,7 @@ const limited = (valueBytes: number) => ({ limits: { valueBytes } });
 test('after a deploy with a higher limit, a larger value is written and read', async () => {
   const { map } = await redeploy('raised', limited(1000), limited(10_000));
   await put('raised', 'large', LARGE);
-  expect(map.get('large')).toHaveLength(5000);
+  await expect.poll(() => map.get('large')?.length, HANG).toBe(5000);
   map.set('large', `${LARGE}!`);
   for (const agent of agents) await expect.poll(() => get('raised', 'large', agent), HANG).toBe(`${LARGE}!`);
 });
@@ -73,7 +73,7 @@ test('after a deploy with a secret, the program gets in sync and answers', async
   const { map } = await redeploy('hidden', {}, { secret: 's' });
   await map.synced({ signal: AbortSignal.timeout(HANG.timeout) });
   await put('hidden', 'k', '1');
-  expect(map.getJson('k')).toBe(1);
+  await expect.poll(() => map.getJson('k'), HANG).toBe(1);
 });
 
 test('a flag survives a deploy that changes the options, and is served while no program runs', async () => {

@@ -133,9 +133,12 @@ export class MapDriver {
 
   /** Hands the maps to other members before this node leaves. Gives up when no record was sent for `idleMs`. */
   handOver(idleMs: number, done: () => void): void {
-    const { node } = this.#port;
-    const hasCompany = (): boolean => this.#port.members().some((member) => member.name !== node && isLiving(member));
-    this.#replicator.handOver(this.#now(), idleMs, hasCompany, done);
+    const isAnyOther = (test: (member: MemberLike) => boolean): boolean =>
+      this.#port.members().some((member) => member.name !== this.node && test(member));
+    // A member that has just left may have let a newcomer join, of whom we have yet to hear.
+    const mayGetSuccessor = (): boolean =>
+      isAnyOther((member) => isLiving(member) || this.#peers.hasJustLeft(this.#now(), member));
+    this.#replicator.handOver(this.#now(), { idleMs, mayGetSuccessor }, () => isAnyOther(isLiving), done);
     this.#wake();
   }
 

@@ -17,7 +17,7 @@ import { recurringText } from './recurring-text.ts';
 import { ReplicatedMap } from './replicated-map.ts';
 import { BODY, isLaterKind, RECORDS } from './replication/body.ts';
 import { ClusterClock } from './replication/cluster-clock.ts';
-import type { HandoverOutcome } from './replication/exchange/handover.ts';
+import type { HandoverOutcome, HandoverRequest } from './replication/exchange/handover.ts';
 import {
   DIRECTORY,
   DIRECTORY_LIMITS,
@@ -602,8 +602,11 @@ export class Replicator {
     return this.#outgoing.shift();
   }
 
-  /** Calls `done` when each map has been handed to another member, or that has failed. See HandoverRequest. */
-  handOver(nowMs: number, idleMs: number, hasCompany: () => boolean, done: () => void): void {
+  /**
+   * Calls `done` when each map has been handed to another member, or that has failed. `hasCompany` is true when the
+   * cluster has another live member.
+   */
+  handOver(nowMs: number, request: Omit<HandoverRequest, 'done'>, hasCompany: () => boolean, done: () => void): void {
     let left = this.#maps.size + 1;
     const step = (): void => {
       if (--left === 0) done();
@@ -621,7 +624,7 @@ export class Replicator {
         if (isLost && sharedValues > 0 && hasCompany()) this.#options.notHandedOver?.(map.name, sharedValues);
         open.handedOver?.();
       };
-      replica.handOver(nowMs, { idleMs, hasCompany, done: finish });
+      replica.handOver(nowMs, { ...request, done: finish });
     }
     step();
   }

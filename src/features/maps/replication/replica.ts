@@ -412,7 +412,8 @@ export class Replica {
   tick(nowMs: number): void {
     this.store.sweep();
     this.store.restamper.tick(nowMs);
-    this.#exchanges.tick(nowMs, (peer) => this.#replicaPeers.mayShare(peer));
+    const peers = this.#replicaPeers;
+    this.#exchanges.tick(nowMs, (peer) => peers.mayShare(peer) || (this.#exchanges.isLeaving && peers.isCutOff(peer)));
     this.#requests.tick(nowMs);
     this.#history.tick(nowMs);
     this.#owners.tick(nowMs);
@@ -475,7 +476,7 @@ export class Replica {
   handOverClosed(nowMs: number, done: HandoverRequest['done']): void {
     this.#initialSync.cancel();
     this.#beginToLeave(nowMs);
-    const request = { idleMs: HANDOVER_MS_MAX, hasCompany: () => false, done };
+    const request = { idleMs: HANDOVER_MS_MAX, mayGetSuccessor: () => false, done };
     if (this.#replicaPeers.size === 0) done('last');
     else this.#handover = new Handover(nowMs, request, this.#replicaPeers, this.#prng, this.#comparisonsPort);
   }

@@ -75,6 +75,43 @@ describe('leave()', () => {
     await left;
   });
 
+  it.each([
+    ['fast', 1],
+    ['fast', 3],
+    ['lan', 3],
+  ])('reaches a successor in a zone that is still lost (%s, %i crashed)', async (profile, count) => {
+    const sim = new Simulation({ seed: 5, history: 0, profile });
+    const start = async (name, zone) => {
+      sim.addNode(name, { zone });
+      if (name !== 'old') await sim.cluster(name).join(['old']);
+      return sim.cluster(name).map('m');
+    };
+    const map = await start('old', 'rome');
+    const crashed = Array.from({ length: count }, (_, i) => `crashed${i}`);
+    for (const name of crashed) await start(name, 'oslo');
+    await sim.runAsync(15_000);
+    for (const name of crashed) sim.crash(name);
+    await sim.runAsync(15_200);
+    for (let i = 0; i < 400; i++) map.set(`k${i}`, String(i).repeat(50));
+    sim.rule(() => ({ delayMs: 40 }));
+    const next = await start('new', 'oslo');
+    await sim.cluster('old').leave();
+    expect(next.size).toBe(400);
+  });
+
+  it.each(['fast', 'lan', 'wan'])('finds a successor whose seed leaves at once too (%s)', async (profile) => {
+    const sim = new Simulation({ seed: 22, history: 0, profile });
+    for (const name of ['old', 'seed']) sim.addNode(name);
+    await sim.cluster('seed').join(['old']);
+    sim.cluster('old').map('m').set('k', 'v');
+    await sim.runAsync(15_374);
+    sim.addNode('new');
+    await sim.cluster('new').join(['seed']);
+    const map = sim.cluster('new').map('m');
+    await Promise.all([sim.cluster('seed').leave(), sim.cluster('old').leave()]);
+    expect(map.size).toBe(1);
+  });
+
   it('says so when other members stay, and none takes the map', async () => {
     const { sim, start, warnings } = await onlyCopy(100);
     await start('new');

@@ -12,8 +12,8 @@ const SLOW_BYTES_PER_MS = 1000;
 export interface HandoverRequest {
   /** The handover gives up when no record has been sent for this long, ms. */
   readonly idleMs: number;
-  /** True when the cluster has another live member. Such a member might be about to announce the map. */
-  hasCompany(): boolean;
+  /** True while a member might be about to announce the map. */
+  mayGetSuccessor(): boolean;
   done(outcome: HandoverOutcome): void;
 }
 
@@ -66,7 +66,7 @@ export class Handover {
     const missing = candidates.filter((peer) => !complete.has(peer));
     const isTaken = wanted < MEMBERS;
     const isOwed = !isTaken && missing.length > 0;
-    const isOver = wanted <= 0 || (missing.length === 0 && (isTaken || !this.#request.hasCompany()));
+    const isOver = wanted <= 0 || (missing.length === 0 && (isTaken || !this.#request.mayGetSuccessor()));
     // Allow the full `idleMs` without progress only while no peer has a complete replica and some peer could still get
     // one. Otherwise give up after STALLED_MS at the latest.
     const idleMs = Math.min(this.#request.idleMs, isOwed ? HANDOVER_MS_MAX : STALLED_MS);
@@ -75,7 +75,9 @@ export class Handover {
       this.#request.done(isTaken ? 'taken' : isOwed ? 'failed' : 'last');
       return true;
     }
-    this.#comparisons.ask(nowMs, missing, wanted);
+    // A successor may have started in a zone that still counts as lost, because its earlier members have crashed.
+    const asked = missing.length > 0 ? missing : staying(this.#peers.newestCutOff(MEMBERS));
+    this.#comparisons.ask(nowMs, asked, wanted);
     this.dueMs = Math.min(endMs, nowMs + CHECK_MS);
     return false;
   }

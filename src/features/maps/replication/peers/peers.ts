@@ -1,6 +1,9 @@
 import { STATUS } from '../../../../core/wire/constants.ts';
 import { zoneOf } from '../../../../core/wire/zone.ts';
 
+/** How long the news of a join may take to reach a member, ms: among members of one heartbeat ring, and by gossip. */
+const NEWS_MS = { ring: 200, gossip: 1000 };
+
 /** What the replication of maps knows about another member. */
 export interface Peer {
   readonly name: string;
@@ -101,6 +104,14 @@ export class PeerTracker {
   noteZone(zone: string, isLost: boolean): void {
     if (isLost) this.#lostZones.add(zone);
     else this.#lostZones.delete(zone);
+  }
+
+  /** True when the member has left, and the last news that it has sent may still be on its way. */
+  hasJustLeft(nowMs: number, { name, status }: MemberLike): boolean {
+    if (status !== STATUS.left) return false;
+    const peer = this.#known.get(name);
+    // The member table is ahead of the events, from which the peers are updated.
+    return !peer?.hasLeft || nowMs - peer.goneSinceMs < (peer.isRepaired ? NEWS_MS.ring : NEWS_MS.gossip);
   }
 
   /** The peers that have changed since the last call. */

@@ -191,6 +191,20 @@ export class ReplicaPeers {
     return isReachable(this.#peers.get(name)) && !this.isUnknown(name);
   }
 
+  /** True for a member of a lost zone, unless this map ignores it. */
+  isCutOff(name: string): boolean {
+    return this.#peers.get(name)?.isCutOff === true && !this.isUnknown(name);
+  }
+
+  /** The members of lost zones that have started last, with or without this map. */
+  newestCutOff(count: number): string[] {
+    return [...this.#peers.values()]
+      .filter(({ name }) => this.isCutOff(name))
+      .sort((a, b) => (b.startedMs ?? 0) - (a.startedMs ?? 0))
+      .slice(0, count)
+      .map(({ name }) => name);
+  }
+
   isRemote(name: string): boolean {
     return this.#peers.get(name)?.zone !== undefined;
   }
