@@ -413,7 +413,7 @@ export class Replica {
     this.store.sweep();
     this.store.restamper.tick(nowMs);
     const peers = this.#replicaPeers;
-    this.#exchanges.tick(nowMs, (peer) => peers.mayShare(peer) || (this.#exchanges.isLeaving && peers.isCutOff(peer)));
+    this.#exchanges.tick(nowMs, (peer) => peers.mayShare(peer) || (!!this.#handover && peers.isCutOff(peer)));
     this.#requests.tick(nowMs);
     this.#history.tick(nowMs);
     this.#owners.tick(nowMs);

@@ -76,10 +76,11 @@ describe('leave()', () => {
   });
 
   it.each([
-    ['fast', 1],
-    ['fast', 3],
-    ['lan', 3],
-  ])('reaches a successor in a zone that is still lost (%s, %i crashed)', async (profile, count) => {
+    ['fast', 1, 0],
+    ['fast', 3, 0],
+    ['fast', 3, 2000],
+    ['lan', 3, 0],
+  ])('reaches a successor in a lost zone (%s, %i crashed, blocked for %i ms)', async (profile, count, blockedMs) => {
     const sim = new Simulation({ seed: 5, history: 0, profile });
     const start = async (name, zone) => {
       sim.addNode(name, { zone });
@@ -95,8 +96,28 @@ describe('leave()', () => {
     for (let i = 0; i < 400; i++) map.set(`k${i}`, String(i).repeat(50));
     sim.rule(() => ({ delayMs: 40 }));
     const next = await start('new', 'oslo');
+    if (blockedMs > 0) sim.block('new', blockedMs);
     await sim.cluster('old').leave();
     expect(next.size).toBe(400);
+  });
+
+  it('is still announced to a lost zone that returns just after the handover', async () => {
+    const sim = new Simulation({ seed: 1, history: 0 });
+    const zones = { old: 'rome', a: 'oslo', b: 'oslo', c: 'oslo' };
+    for (const [name, zone] of Object.entries(zones)) {
+      sim.addNode(name, { zone });
+      if (name !== 'old') await sim.cluster(name).join(['old']);
+      for (let i = 0; i < 20; i++) sim.cluster(name).map(`m${i}`).set(name, 'v');
+    }
+    await sim.runAsync(15_000);
+    const heal = sim.partition(['old']);
+    await sim.runAsync(15_000);
+    const left = sim.cluster('old').leave();
+    await sim.runAsync(3500);
+    heal();
+    await left;
+    await sim.runAsync(5000);
+    expect(sim.cluster('a').member('old').status).toBe('left');
   });
 
   it.each(['fast', 'lan', 'wan'])('finds a successor whose seed leaves at once too (%s)', async (profile) => {

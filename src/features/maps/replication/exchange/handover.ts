@@ -65,18 +65,17 @@ export class Handover {
     const candidates = nearest.length >= MEMBERS ? nearest : staying(this.#peers.names);
     const missing = candidates.filter((peer) => !complete.has(peer));
     const isTaken = wanted < MEMBERS;
-    const isOwed = !isTaken && missing.length > 0;
     const isOver = wanted <= 0 || (missing.length === 0 && (isTaken || !this.#request.mayGetSuccessor()));
+    // A successor may have started in a zone that still counts as lost, because its earlier members have crashed.
+    const asked = missing.length > 0 || isOver ? missing : staying(this.#peers.newestCutOff(MEMBERS));
     // Allow the full `idleMs` without progress only while no peer has a complete replica and some peer could still get
     // one. Otherwise give up after STALLED_MS at the latest.
-    const idleMs = Math.min(this.#request.idleMs, isOwed ? HANDOVER_MS_MAX : STALLED_MS);
+    const idleMs = Math.min(this.#request.idleMs, !isTaken && asked.length > 0 ? HANDOVER_MS_MAX : STALLED_MS);
     const endMs = Math.min(this.#progressMs + idleMs, this.#beganMs + HANDOVER_MS_MAX);
     if (isOver || nowMs >= endMs) {
-      this.#request.done(isTaken ? 'taken' : isOwed ? 'failed' : 'last');
+      this.#request.done(isTaken ? 'taken' : missing.length > 0 ? 'failed' : 'last');
       return true;
     }
-    // A successor may have started in a zone that still counts as lost, because its earlier members have crashed.
-    const asked = missing.length > 0 ? missing : staying(this.#peers.newestCutOff(MEMBERS));
     this.#comparisons.ask(nowMs, asked, wanted);
     this.dueMs = Math.min(endMs, nowMs + CHECK_MS);
     return false;

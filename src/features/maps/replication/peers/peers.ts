@@ -1,8 +1,8 @@
 import { STATUS } from '../../../../core/wire/constants.ts';
 import { zoneOf } from '../../../../core/wire/zone.ts';
 
-/** How long the news of a join may take to reach a member, ms: among members of one heartbeat ring, and by gossip. */
-const NEWS_MS = { ring: 200, gossip: 1000 };
+/** How long the news of a join may take to reach a member, ms: on one heartbeat ring without zones, and otherwise. */
+const NEWS_MS = { ring: 200, other: 1000 };
 
 /** What the replication of maps knows about another member. */
 export interface Peer {
@@ -111,7 +111,7 @@ export class PeerTracker {
     if (status !== STATUS.left) return false;
     const peer = this.#known.get(name);
     // The member table is ahead of the events, from which the peers are updated.
-    return !peer?.hasLeft || nowMs - peer.goneSinceMs < (peer.isRepaired ? NEWS_MS.ring : NEWS_MS.gossip);
+    return !peer?.hasLeft || nowMs - peer.goneSinceMs < (peer.isRepaired ? NEWS_MS.ring : NEWS_MS.other);
   }
 
   /** The peers that have changed since the last call. */
