@@ -58,7 +58,10 @@ async function pauseOwner(options) {
 
 test('a cart is not answered from an empty copy while its host is paused', async () => {
   const { add, resume } = await pauseOwner({});
-  await expect(add(3000)).rejects.toMatchObject({ code: 'ERR_SHARD_UNAVAILABLE' });
+  // The outcome is unknown if the time runs out while the refusal of `b` is on its way.
+  await expect(add(3000)).rejects.toMatchObject({
+    code: expect.toBeOneOf(['ERR_SHARD_UNAVAILABLE', 'ERR_OUTCOME_UNKNOWN']),
+  });
   resume();
   expect(await add()).toBe('2 a');
 });
