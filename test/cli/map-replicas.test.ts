@@ -73,7 +73,7 @@ test('after a deploy with a secret, the program gets in sync and answers', async
   const { map } = await redeploy('hidden', {}, { secret: 's' });
   await map.synced({ signal: AbortSignal.timeout(HANG.timeout) });
   await put('hidden', 'k', '1');
-  await expect.poll(() => map.getJson('k'), HANG).toBe(1);
+  expect(map.getJson('k')).toBe(1);
 });
 
 test('a flag survives a deploy that changes the options, and is served while no program runs', async () => {
