@@ -194,6 +194,10 @@ export class GoNode implements Peer {
     await this.#command('queueBroadcast', { bytes: hex(bytes) });
   }
 
+  async ping(other: Peer): Promise<void> {
+    await this.#command('ping', { to: other.name, address: other.address });
+  }
+
   async leave(): Promise<void> {
     await this.#command('leave', { ms: 5000 });
   }
@@ -227,11 +231,6 @@ export class GoNode implements Peer {
   /** memberlist's own counters of this node; also after its end. */
   async counters(): Promise<Record<string, number>> {
     return (await this.#command('counters')) as Record<string, number>;
-  }
-
-  /** Round-trip time of one ping, microseconds. */
-  async ping(name: string, address: string): Promise<number> {
-    return (await this.#command('ping', { to: name, address })) as number;
   }
 }
 

@@ -52,6 +52,10 @@ export class OurNode implements Peer {
     await this.cluster.broadcast(bytes);
   }
 
+  async ping(other: Peer): Promise<void> {
+    await this.cluster.ping(other.name);
+  }
+
   async leave(): Promise<void> {
     await this.cluster.leave();
   }

@@ -61,6 +61,8 @@ export interface Peer {
   setMeta(meta: Uint8Array): Promise<void>;
   send(to: string, bytes: Uint8Array, options: { reliable: boolean }): Promise<void>;
   broadcast(bytes: Uint8Array): Promise<void>;
+  /** Probes the other node once, by packet. Rejects when no ack comes. */
+  ping(other: Peer): Promise<void>;
   /** Leaves. The node stays up for a moment so that the others hear of it. */
   leave(): Promise<void>;
   /** Stops without telling the others. */

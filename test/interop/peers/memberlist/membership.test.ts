@@ -11,6 +11,9 @@ const nodes = bench();
 
 const HAS_IPV6 = Object.values(networkInterfaces()).some((list) => list?.some((entry) => entry.address === '::1'));
 
+/** memberlist also logs an error for an ack that is late, so these probes wait long enough for a busy machine. */
+const PATIENT = { probeIntervalMs: 2 * SOON_MS, probeTimeoutMs: SOON_MS } as const;
+
 const WIRES: readonly { title: string; settings: NodeSettings }[] = [
   { title: 'a plain', settings: { compression: false } },
   { title: 'a compressed', settings: { compression: true } },
@@ -28,7 +31,10 @@ for (const direction of DIRECTIONS) {
     for (const wire of WIRES) {
       test(`metadata and user messages pass over ${wire.title} wire`, async () => {
         const metas = [randomBytes(512), Buffer.from('role=second')] as const;
-        const two = await pair(nodes, direction, wire.settings, [{ meta: metas[0] }, { meta: metas[1] }]);
+        const two = await pair(nodes, direction, { ...PATIENT, ...wire.settings }, [
+          { meta: metas[0] },
+          { meta: metas[1] },
+        ]);
         await converse(two, metas);
         if (wire.settings.compression) await provesCompression(two);
         await hearsNoComplaint(two);
@@ -38,7 +44,13 @@ for (const direction of DIRECTIONS) {
     test('metadata and user messages pass between nodes of protocol version 1', async () => {
       // Messages of version 1 contain no ports, so all its nodes use the same port number. It encrypts with
       // version 0.
-      const settings = { protocolVersion: 1, keys: [randomBytes(32)], compression: true, port: await freePort() };
+      const settings = {
+        ...PATIENT,
+        protocolVersion: 1,
+        keys: [randomBytes(32)],
+        compression: true,
+        port: await freePort(),
+      };
       const metas = [Buffer.from('first'), Buffer.from('second')] as const;
       const two = await pair(nodes, direction, settings, [{ meta: metas[0] }, { meta: metas[1], host: '127.0.0.2' }]);
       await converse(two, metas);
@@ -48,7 +60,7 @@ for (const direction of DIRECTIONS) {
     test.runIf(HAS_IPV6)('metadata and user messages pass over IPv6', async () => {
       const metas = [Buffer.from('first'), Buffer.from('second')] as const;
       const each = [{ meta: metas[0] }, { meta: metas[1] }] as const;
-      const two = await pair(nodes, direction, { host: '::1', keys: [randomBytes(32)] }, each);
+      const two = await pair(nodes, direction, { ...PATIENT, host: '::1', keys: [randomBytes(32)] }, each);
       expect(two.map((node) => node.address.startsWith('[::1]:'))).toEqual([true, true]);
       await converse(two, metas);
       await hearsNoComplaint(two);
@@ -138,7 +150,7 @@ describe.runIf(GO_PEER !== '')('memberlist: crowd', () => {
   });
 });
 
-/** Metadata, and user messages by packet, stream and broadcast, in both directions at once. */
+/** Metadata, probes, and user messages by packet, stream and broadcast, in both directions at once. */
 async function converse(two: readonly [Peer, Peer], metas: readonly [Uint8Array, Uint8Array]): Promise<void> {
   for (const i of [0, 1] as const) {
     const seen = (await (two[i] as Peer).members()).find((m) => m.name === two[1 - i]?.name);
@@ -166,6 +178,7 @@ async function talk(from: Peer, to: Peer): Promise<void> {
   await Promise.all([
     ...packets.flatMap((bytes) => [from.send(to.name, bytes, { reliable: false }), receives(to, bytes, SOON_MS)]),
     ...streams.flatMap((bytes) => [from.send(to.name, bytes, { reliable: true }), receives(to, bytes, SOON_MS)]),
+    from.ping(to),
     from.broadcast(rumor),
     receives(to, rumor, SOON_MS),
   ]);

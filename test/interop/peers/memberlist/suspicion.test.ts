@@ -96,10 +96,11 @@ for (const direction of DIRECTIONS) {
       proxy.target = bindPort;
       // The second node is only reachable through the proxy, so the first one gets no answer to its packets.
       const hidden = { port: bindPort, advertisePort: proxy.port };
-      const [first, second] = await pair(nodes, direction, {}, [{}, hidden]);
+      // A fallback ping has the rest of the probe interval, which must suffice on a busy machine.
+      const [first, second] = await pair(nodes, direction, { probeIntervalMs: 2000 }, [{}, hidden]);
       expect((await first.members()).find((m) => m.name === second.name)?.address).toBe(`127.0.0.1:${proxy.port}`);
       const before = proxy.streams;
-      await until('five fallback pings', 10_000, async () => proxy.streams >= before + 5);
+      await until('five fallback pings', 30_000, async () => proxy.streams >= before + 5);
       expect(proxy.swallowed).toBeGreaterThan(4);
       expect(first.events.filter((e) => e.type === 'suspect' || e.type === 'dead')).toEqual([]);
       if (first instanceof GoNode) {
