@@ -102,6 +102,19 @@ describe.each([
   });
 });
 
+describe('a name that stays reserved for a dead member', () => {
+  it.each([0, 20_000])('deadNodeReclaimMs %i: members wait quietly, and then accept the new address', (ms) => {
+    const group = cluster(4, fast, {}, { deadNodeReclaimMs: ms });
+    group.crash('n1');
+    group.run(3000);
+    startElsewhere(group, 'n1');
+    group.run(10_000);
+    expect(believers(group, 'n1')).toBe(1);
+    expect(group.node('n0').engine.stats.pushPullsMerged).toBeLessThan(20);
+    expect(untilAllBelieve(group, 'n1', 60_000)).toBeLessThan(60_000);
+  });
+});
+
 describe('a wrong address', () => {
   it('a member that alone knows a wrong address of another one finds out', () => {
     const group = cluster(5, fast, {}, { disableTcpPings: true });

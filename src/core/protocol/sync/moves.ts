@@ -31,8 +31,11 @@ export class Moves {
 
   /** Checks a report that the member at `slot` is at the address `other`, with a higher incarnation than we know. */
   check(nowMs: number, slot: number, other: Address): void {
-    const { members } = this.#context;
+    const { config, members } = this.#context;
     if (this.#checking.size >= MOVE_CHECKS_MAX || this.#checking.has(slot) || !members.isUsed(slot)) return;
+    // While a dead member's name stays reserved, each exchange would only bring the same report again.
+    const isReserved = config.deadNodeReclaimMs === 0 || config.deadNodeReclaimMs > config.probeTimeoutMs;
+    if (isReserved && members.status(slot) === STATUS.dead) return;
     const name = members.nameBytes(slot).slice();
     const old = members.address(slot);
     const generation = members.generation(slot);
