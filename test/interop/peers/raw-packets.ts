@@ -35,10 +35,10 @@ export class RawSocket {
     });
   }
 
-  static async open(): Promise<RawSocket> {
+  static async open(port = 0): Promise<RawSocket> {
     const socket = createSocket('udp4');
     const raw = new RawSocket(socket);
-    await new Promise<void>((resolve) => socket.bind(0, '127.0.0.1', resolve));
+    await new Promise<void>((resolve) => socket.bind(port, '127.0.0.1', resolve));
     raw.port = socket.address().port;
     return raw;
   }

@@ -2,6 +2,7 @@ import { describe, expect, test } from 'vitest';
 import { bench, GO_PEER, QUICK, unique, until } from '../../helpers/harness.ts';
 import { SOON_MS } from '../pairs.ts';
 import { type Peer, sees } from '../peer.ts';
+import { message, RawSocket, TYPE } from '../raw-packets.ts';
 
 const nodes = bench();
 
@@ -33,6 +34,25 @@ describe.runIf(GO_PEER !== '')('memberlist: a process of ours that crashed', () 
     await until('all see it at its new address', SOON_MS, async () =>
       (await addressesOf(name, pool)).every((seen) => seen === address),
     );
+  });
+
+  test('is seen at its new address when they declare it dead while it probes its old address', async () => {
+    // Nobody probes in time to notice the crash, so the test decides when the death is declared.
+    const settings = { ...QUICK, probeIntervalMs: 600_000, probeTimeoutMs: 1000, compression: false };
+    const other = await nodes.go({ ...settings, name: unique('a') });
+    const service = { ...settings, name: unique('service'), seeds: [other.address] };
+    const crashed = await nodes.ours(service);
+    await crashed.kill();
+    const old = await RawSocket.open(Number(crashed.address.split(':')[1]));
+    nodes.cleanup.add(() => old.close());
+    const Incarnation = await other.incarnation(service.name);
+
+    const starting = nodes.ours(service);
+    await old.next(TYPE.ping, SOON_MS);
+    old.send(other.address, message(TYPE.dead, { Incarnation, Node: service.name, From: other.name }));
+    await sees(other, 'dead', service.name, SOON_MS);
+    const { address } = await starting;
+    expect(await addressesOf(service.name, [other])).toEqual([address]);
   });
 
   test('is seen at its new address when it comes back after they declared it dead', async () => {
