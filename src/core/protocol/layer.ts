@@ -313,8 +313,6 @@ export interface LayerPort {
    * @internal True when all living members can read batches. With `ofLayer`, it checks only members with this layer.
    */
   allReadBatches?(ofLayer: boolean): boolean;
-  /** @internal Like emit(), with one event for each message of a valid batch. */
-  emitBatch?(batch: Uint8Array, from: string): void;
   /**
    * Sends a broadcast in one packet to a member without this layer. If that member runs hearsay, it passes
    * the message on by gossip, and its program gets it once.

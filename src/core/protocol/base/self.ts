@@ -43,7 +43,6 @@ export function pauseLevelOf(ext: number): number {
 /** What we announce about ourselves. (The incarnation is in the member table.) */
 export class Self {
   readonly name: Uint8Array;
-  readonly nameText: string;
   readonly address: Address;
   readonly vsn: Uint8Array;
   meta: Uint8Array;
@@ -60,7 +59,6 @@ export class Self {
 
   constructor(config: EngineConfig) {
     this.name = bytesOf(config.name);
-    this.nameText = config.name;
     this.address = { ip: config.address.ip.slice(), port: config.address.port };
     this.#source = pingSource({
       sourceAddr: this.address.ip,

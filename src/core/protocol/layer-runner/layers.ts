@@ -561,7 +561,6 @@ export class Layers {
         withoutBatches ??= new IncapableMembers(this.#context, readsBatches);
         return !withoutBatches.some((slot) => !ofLayer || this.#has(running, slot));
       },
-      emitBatch: (payload, from) => emit({ type: 'layer', layer: running.kind.name, from, payload, isBatch: true }),
       sendPlainBroadcast: (to, id, origin, payload) => {
         const slot = refs.slotOf(to);
         if (slot >= 0) this.#carrier.sendPlainBroadcast(slot, id, origin, payload);

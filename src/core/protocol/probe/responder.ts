@@ -41,7 +41,6 @@ class IndirectProbe implements Waiting {
   readonly requesterFlags: number;
   readonly requesterSeqNo: number;
   readonly target: Address;
-  readonly wantsNack: boolean;
   seqNo = 0;
   nackToken = 0;
   endToken = 0;
@@ -52,14 +51,12 @@ class IndirectProbe implements Waiting {
     requesterFlags: number,
     requesterSeqNo: number,
     target: Address,
-    wantsNack: boolean,
   ) {
     this.responder = responder;
     this.requester = requester;
     this.requesterFlags = requesterFlags;
     this.requesterSeqNo = requesterSeqNo;
     this.target = target;
-    this.wantsNack = wantsNack;
   }
 
   onAck(): void {
@@ -243,12 +240,11 @@ export class Responder {
       return;
     }
     const requesterSeqNo = record.number;
-    const wantsNack = record.wantsNack;
     const requesterFlags = asker.isMember ? this.#piggyback(record.from) : 0;
-    const probe = new IndirectProbe(this, asker.address, requesterFlags, requesterSeqNo, target, wantsNack);
+    const probe = new IndirectProbe(this, asker.address, requesterFlags, requesterSeqNo, target);
     probe.seqNo = this.#sequences.allocate(probe);
     this.#probes.set(probe.seqNo, probe);
-    if (wantsNack) {
+    if (record.wantsNack) {
       const delayMs = indirectNackMs(this.#context, members.find(record.name));
       probe.nackToken = timers.schedule(nowMs + delayMs, TIMER.indirectNack, probe.seqNo);
     }

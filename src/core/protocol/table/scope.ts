@@ -19,8 +19,6 @@ export interface Scope {
    * passes on updates about those members as if they were its own.
    */
   readonly isRelay: boolean;
-  /** Slots of the relays of our own zone. */
-  readonly ownRelays: readonly number[];
   has(slot: number): boolean;
   /** False for a member in the scope that may be far away. It gets more time to answer. */
   isNear(slot: number): boolean;
@@ -55,13 +53,10 @@ export interface ZoneScope extends Scope {
   zoneAt(slot: number): string;
 }
 
-const NO_RELAYS: readonly number[] = [];
-
 /** The scope of a cluster without zones. */
 export class Everybody implements Scope {
   readonly isPart = false;
   readonly isRelay = false;
-  readonly ownRelays = NO_RELAYS;
   readonly #kernels: EngineKernels;
   readonly #members: TableView;
   readonly #unverified: UnverifiedMembers;

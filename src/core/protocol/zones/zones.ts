@@ -121,11 +121,7 @@ export class Zones implements ZoneScope {
   }
 
   get isRelay(): boolean {
-    return this.#own !== undefined && this.ownRelays.includes(this.#members.selfSlot);
-  }
-
-  get ownRelays(): readonly number[] {
-    return this.#own === undefined ? [] : this.#relaysOf(this.#own);
+    return this.#own !== undefined && this.#relaysOf(this.#own).includes(this.#members.selfSlot);
   }
 
   others(): Map<string, readonly number[]> {
