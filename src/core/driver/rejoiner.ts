@@ -183,7 +183,7 @@ export class Rejoiner {
       const seekers = clock.now() - this.#returnedMs < QUICK_MS * QUICK_ROUNDS ? 1 : engine.aliveCount;
       const recent = this.#failed.since(this.#absentSinceMs - QUICK_MS * QUICK_ROUNDS, prng, seekers);
       this.#absentSinceMs = Number.POSITIVE_INFINITY;
-      this.#ping(recent.length > 0 ? recent.slice(-SOUGHT_AT_ONCE) : this.#failed.some(prng, seekers));
+      this.#ping(recent.length > 0 ? recent.slice(-SOUGHT_AT_ONCE) : this.#failed.some(prng, engine.aliveCount));
     });
   }
 

@@ -29,8 +29,8 @@ const STAGE = {
   /** We wait for an answer from the other address. */
   asking: 1,
   /**
-   * Members list our previous process as dead. We announce it as alive first, because they would ignore the leave of a
-   * dead member.
+   * We have announced our previous process as alive, because memberlist ignores the leave of a dead member. It may have
+   * declared that process dead at any time since we last heard of it.
    */
   reviving: 2,
   /** We have announced that the previous process has left, and wait until the update has spread. */
@@ -65,8 +65,6 @@ export class NameClaim implements Waiting {
   #incarnation = 0;
   #seqNo = 0;
   #token = 0;
-  /** True when the others know our previous process as dead, not as alive. */
-  #isDead = false;
   #attempts = 0;
   #answeredMs = Number.NEGATIVE_INFINITY;
   /**
@@ -102,10 +100,9 @@ export class NameClaim implements Waiting {
     // longer.
     const isDead = status === STATUS.dead;
     if (isDead && this.#stage === STAGE.taken) this.#stage = STAGE.settled;
-    if (isDead && !this.#hasMembers((slot) => (this.#context.members.ext(slot) & EXT.present) === 0)) return;
+    if (isDead && !this.#hasMemberlistMember()) return;
     this.#incarnation = Math.max(this.#incarnation, incarnation);
     if (this.#isUndecided) return;
-    this.#isDead = isDead;
     this.#otherStartedMs = startedMs;
     if (this.#empty !== undefined && sameEndpoint(this.#empty, other)) this.#end(nowMs);
     else if (this.#stage === STAGE.settled || nowMs - this.#answeredMs >= ASK_AGAIN_MS) this.#ask(nowMs, other);
@@ -219,7 +216,7 @@ export class NameClaim implements Waiting {
     this.#stopAsking();
     this.#empty = this.#other;
     this.#incarnation += LATER_INCARNATIONS;
-    if (!this.#isDead) {
+    if (!this.#hasMemberlistMember()) {
       this.#announceEnd(nowMs);
       return;
     }
@@ -249,11 +246,12 @@ export class NameClaim implements Waiting {
     this.#token = this.#context.timers.schedule(nowMs + delayMs, TIMER.nameClaim, 0);
   }
 
-  /** True when there is an alive or suspected member for which `isMeant` is true. */
-  #hasMembers(isMeant: (slot: number) => boolean): boolean {
+  /** True when an alive or suspected member runs memberlist. */
+  #hasMemberlistMember(): boolean {
     const { members } = this.#context;
     for (let slot = 0; slot < members.slotsEnd; slot++) {
-      if (members.isUsed(slot) && members.status(slot) <= STATUS.suspect && isMeant(slot)) return true;
+      if (members.isUsed(slot) && members.status(slot) <= STATUS.suspect && !(members.ext(slot) & EXT.present))
+        return true;
     }
     return false;
   }

@@ -243,7 +243,7 @@ export class Merger {
 
   #check(job: Job, versions: VersionCheck, nodes: number): void {
     const { stateCodec: codec } = this.#context.kernels;
-    if (!this.isSeen) this.#readOwnState(nodes);
+    this.isSeen ||= this.#listsUs(nodes);
     // A merge filter needs all members (`job.members`). Without one, stop at the first member whose versions are
     // compatible with ours, because that is enough to accept the list.
     for (let i = 0; i < nodes && (job.members || !versions.isAccepted); i++) {
@@ -253,18 +253,15 @@ export class Merger {
     }
   }
 
-  #readOwnState(nodes: number): void {
+  #listsUs(nodes: number): boolean {
     const { config, kernels, self } = this.#context;
-    const { nameConflicts } = this.#membership;
     const codec = kernels.stateCodec;
     for (let i = nextNamed(codec, 0, nodes, self.name); i < nodes; i = nextNamed(codec, i + 1, nodes, self.name)) {
       const record = this.#record.of(codec, i);
       if (record.status === STATUS.alive && sameEndpoint(record.address(config.address.port), self.address))
-        this.isSeen = true;
-      // The table ignores this state once we have passed its incarnation. But memberlist may have declared our previous
-      // process dead while we claimed the name, and then it still reserves the name.
-      else if (nameConflicts.isOfOtherProcess(record, STATUS.dead)) nameConflicts.report(record, STATUS.dead);
+        return true;
     }
+    return false;
   }
 
   #refusal(job: Job, versions: VersionCheck): string | undefined {
