@@ -12,7 +12,7 @@ const RELEASES = readdirSync(FOLDER).filter((name) => /^[0-9a-f]{7,40}$/.test(na
 const expected = (file: string): unknown => JSON.parse(readFileSync(join(FOLDER, `${file}.expected.json`), 'utf8'));
 
 it('all releases are recorded', () => {
-  const earlier = '83dd618 2382bf0 8f92703 d7fbcc63 628c7aa1 a49107c7 98bc2e88 d50a9075 037b54c1'.split(' ');
+  const earlier = '83dd618 2382bf0 8f92703 d7fbcc63 628c7aa1 a49107c7 98bc2e88 d50a9075 037b54c1 0ad7a0a4'.split(' ');
   expect(RELEASES).toEqual(expect.arrayContaining([...earlier, LAST_RELEASE]));
 });
 

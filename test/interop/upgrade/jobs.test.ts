@@ -38,9 +38,6 @@ test.each(PAIRS)('a sender (%s) finds a worker (%s) that begins before it, after
 test.each(PAIRS)('a sender (%s) waits long for the slot of a worker (%s), and aborts its job', async (from, to) => {
   const worker = await start(to, 'worker');
   const sender = await start(from, 'sender', worker);
-  // A sender of 0.8.0 runs no interceptors for jobs, and a worker of 0.8.0 gets no headers.
-  worker.cluster.interceptCalls(() => Promise.reject(new Error('no token')));
-  sender.cluster.interceptCalls((_, next) => next());
   worker.queue().work(async (job, { signal }) => (job === 'long' ? once(signal, 'abort').then(() => 0) : job));
   const long = sender.queue().submit('long', { signal: AbortSignal.timeout(4000) });
   const next = sender.queue().submit('next');

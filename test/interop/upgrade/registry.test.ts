@@ -1,4 +1,4 @@
-// Instances beside members of the last release, which keep theirs in a map and drop the offers from rows.
+// Instances beside members of the last release.
 import { Cluster } from 'hearsay';
 import { expect, onTestFinished, test } from 'vitest';
 import { released } from './last-release.ts';
