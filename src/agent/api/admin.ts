@@ -77,7 +77,7 @@ export function adminRoutes({ cluster, catalog, log }: AgentContext): readonly R
       summary: 'Marks one failed member as left.',
       handle: ({ params }) =>
         refusing(async () => {
-          if (catalog.health.forgetReported(({ member }) => member === params['node']) > 0) return json({ pruned: 1 });
+          if ((await catalog.earlier.prune((name) => name === params['node'])) > 0) return json({ pruned: 1 });
           const name = memberNamed(params['node'] as string);
           const { status } = cluster.member(name) ?? {};
           if (status === 'alive' || status === 'suspect')
@@ -107,10 +107,9 @@ export function adminRoutes({ cluster, catalog, log }: AgentContext): readonly R
       last = progress;
       lines.push(progress);
     };
-    const unknown = catalog.health.forgetReported(({ failedAt }) => Date.now() - failedAt >= olderThanMs);
-    void admin
-      .prune({ olderThanMs, signal, onProgress })
-      .then((pruned) => lines.push({ ...last, pruned: pruned + unknown }))
+    const ofEarlier = catalog.earlier.prune((_, failedAt) => Date.now() - failedAt >= olderThanMs);
+    void Promise.all([admin.prune({ olderThanMs, signal, onProgress }), ofEarlier])
+      .then(([pruned, earlier]) => lines.push({ ...last, pruned: pruned + earlier }))
       .catch((err: unknown) => log.error({ err }, 'failed members could not be pruned'))
       .finally(() => lines.close());
     return lines;

@@ -56,5 +56,5 @@ export function toConsul(member: Member): ConsulMember {
  * an empty value. This function returns no tags in that case.
  */
 export function saidTags({ meta, tags }: Member): Member['tags'] {
-  return meta.length === 0 ? {} : tags;
+  return meta.length === 0 && tags['role'] === '' ? {} : tags;
 }

@@ -68,7 +68,7 @@ export function membersRoute(agent: AgentContext): Route {
     handle: ({ query }) => ({
       status: 200,
       headers: { 'content-type': 'application/json' },
-      body: (isOn(query, 'own-tags') ? plain : usual).read(agent.cluster.members({ all: true })),
+      body: (isOn(query, 'own-tags') ? plain : usual).read(agent.catalog.failed.members),
     }),
   };
 }

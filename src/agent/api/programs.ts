@@ -25,7 +25,7 @@ export type TopicLine =
       readonly data: string;
     };
 
-export function programRoutes({ cluster, programs }: AgentContext): readonly Route[] {
+export function programRoutes({ cluster, catalog, programs }: AgentContext): readonly Route[] {
   return [
     {
       method: 'GET',
@@ -41,7 +41,7 @@ export function programRoutes({ cluster, programs }: AgentContext): readonly Rou
       summary: 'Asks one member for its version, backend, warnings, topics, calls and jobs. null: it gives no report.',
       handle: ({ params: { name = '' } }) =>
         refusing(async () => {
-          if (!cluster.member(name)) throw new HttpError(404, `There is no member ${JSON.stringify(name)}.`);
+          if (!catalog.failed.member(name)) throw new HttpError(404, `There is no member ${JSON.stringify(name)}.`);
           const reports = await cluster.admin.programs([name]);
           return json(reports.get(name) ?? null);
         }),

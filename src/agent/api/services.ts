@@ -15,7 +15,7 @@ export function serviceRoutes({ cluster, catalog, log }: AgentContext): readonly
   const summarize = (service: ServiceState): ServiceSummary => {
     const all = instancesOf(service);
     const problems = all.filter(({ status }) => status !== 'passing');
-    const members = [...new Set(all.map(({ member }) => member))].flatMap((name) => cluster.member(name) ?? []);
+    const members = [...new Set(all.map(({ member }) => member))].flatMap((name) => catalog.failed.member(name) ?? []);
     return {
       name: service.name,
       isDown: service.isDown,

@@ -1,4 +1,5 @@
 import { availableParallelism, release } from 'node:os';
+import type { ClusterStats } from '../../index.ts';
 import type { AgentContext } from '../context.ts';
 import { placeOf } from './zones.ts';
 
@@ -12,8 +13,15 @@ export async function countLeaves(cluster: AgentContext['cluster']): Promise<num
 /** What `hearsay info` shows: string values by section and name, as in Consul and Serf. */
 export type AgentStats = Readonly<Record<string, Readonly<Record<string, string>>>>;
 
-export async function statsOf({ cluster, version, startedAt, state, server }: AgentContext): Promise<AgentStats> {
-  const { members, health, queued, backend, packets, checksum, engine } = await cluster.stats();
+/** The cluster's statistics, in which the members that failed before the agent started count too. */
+export async function clusterStatsOf({ cluster, catalog }: AgentContext): Promise<ClusterStats> {
+  const stats = await cluster.stats();
+  return { ...stats, members: { ...stats.members, dead: stats.members.dead + catalog.failed.earlier.length } };
+}
+
+export async function statsOf(agent: AgentContext): Promise<AgentStats> {
+  const { cluster, version, startedAt, state, server } = agent;
+  const { members, health, queued, backend, packets, checksum, engine } = await clusterStatsOf(agent);
   const zones = await cluster.zones();
   const texts = (values: Readonly<Record<string, unknown>>): Record<string, string> =>
     Object.fromEntries(Object.entries(values).map(([name, value]) => [name, String(value)]));

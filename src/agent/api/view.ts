@@ -27,7 +27,7 @@ export function viewRoutes({ cluster, catalog }: AgentContext, view: View): read
       access: 'read',
       summary: 'Describes one member.',
       handle: async ({ params }) => {
-        const member = cluster.member(params['name'] as string);
+        const member = catalog.failed.member(params['name'] as string);
         if (!member) throw new HttpError(404, `There is no member ${JSON.stringify(params['name'])}.`);
         const suspicion = (await cluster.admin.suspicions()).find(({ name }) => name === member.name);
         const details: MemberDetails = {

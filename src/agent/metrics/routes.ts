@@ -1,7 +1,7 @@
 import { clusterMetrics, zoneMetrics } from '../../extensions/metrics/cluster.ts';
 import { counter, gauge, type Metric, metricsToText, type Sample, TEXT_TYPE } from '../../extensions/metrics/metric.ts';
 import type { ShardsStatus } from '../../index.ts';
-import { countLeaves } from '../api/stats.ts';
+import { clusterStatsOf, countLeaves } from '../api/stats.ts';
 import type { AgentContext } from '../context.ts';
 import { answerOf, HttpError, type HttpRequest, type HttpResponse, type Route } from '../http/port.ts';
 import { type ServiceState, shownStatusOf } from '../services/service-health.ts';
@@ -41,7 +41,7 @@ export function serviceMetrics(all: readonly ServiceState[]): Metric[] {
  */
 export function metricsRoutes(context: AgentContext, isPublic = false): Route[] {
   const read = async (): Promise<Metric[]> => {
-    const stats = await context.cluster.stats();
+    const stats = await clusterStatsOf(context);
     const like = context.settings['metricsCompat']?.value as CompatName | undefined;
     return [
       ...agentMetrics(context),

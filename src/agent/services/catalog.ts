@@ -1,7 +1,10 @@
 import { zoneNameOf } from '../../cluster/api/operations/zone-name.ts';
+import { systemClock } from '../../cluster/bridge/system-clock.ts';
 import { bytesEqual } from '../../core/util/bytes.ts';
 import type { Cluster, Instance, Member, Registry } from '../../index.ts';
 import { caughtUp } from './caught-up.ts';
+import { EarlierFailures } from './earlier-failures.ts';
+import { FailedMembers } from './failed-members.ts';
 import { listedUnder, MemberInstances } from './member-instances.ts';
 import { ServiceHealth } from './service-health.ts';
 
@@ -16,8 +19,10 @@ export class Catalog {
   readonly whenOpened: Promise<Registry>;
   /** Resolves when the agent has joined its cluster, or has reason to think that it is alone. */
   readonly joined: Promise<void>;
+  readonly failed: FailedMembers;
   readonly health: ServiceHealth;
-  /** While the agent asks others which instances failed before its start: resolves when `health` has them. */
+  readonly earlier: EarlierFailures;
+  /** While the agent asks others what failed before its start: resolves when `failed` and `health` have it. */
   recalling: Promise<void> | undefined;
   readonly #cluster: Cluster;
   #isOpen: (registry: Registry) => void = () => undefined;
@@ -34,7 +39,9 @@ export class Catalog {
   constructor(cluster: Cluster, joined = Promise.resolve()) {
     this.joined = joined;
     this.#cluster = cluster;
-    this.health = new ServiceHealth(cluster);
+    this.failed = new FailedMembers(cluster);
+    this.health = new ServiceHealth(this.failed);
+    this.earlier = new EarlierFailures(cluster, this.failed, this.health, systemClock(true));
     this.whenOpened = new Promise((resolve) => {
       this.#isOpen = resolve;
     });

@@ -1,85 +1,168 @@
+import { writeAtomically } from '../../cluster/api/maps/atomic-file.ts';
 import { isRecord } from '../../cluster/input/checks.ts';
 import type { Clock } from '../../core/util/clock.ts';
 import type { Cluster } from '../../index.ts';
+import type { SavedFiles } from '../system/saved-files.ts';
+import { type FailedMembers, type Failure, isFailure } from './failed-members.ts';
 import type { FailedInstance, ServiceHealth } from './service-health.ts';
 
+const FAILURES_FORMAT = 1;
 const ASKED = 3;
 const ANSWER_MS = 1000;
 const REPEAT_MS = 30_000;
 /** As long as members list a failed member, ms. */
 const KEPT_MS = 86_400_000;
-/** The room for instances in one answer. */
+/** The room for instances and members in one answer. */
 const ANSWER_BYTES = 48_000;
 
+interface Failures {
+  readonly instances: readonly FailedInstance[];
+  readonly members?: readonly Failure[];
+}
+
+interface Answer extends Failures {
+  readonly isComplete: boolean;
+  /** When the answering agent started, ms since 1970. */
+  readonly startedAt?: number;
+}
+
 /**
- * Gets the instances that failed before this agent started from other agents, because a new member never learns of
- * members that have already failed. It does not learn of their pruning either, so it asks again while it lists such
- * instances, and forgets those that another agent has forgotten.
+ * Gets the members and instances that failed before this agent started, from the file of its last run and from other
+ * agents. A new member does not learn of their pruning either, so it asks again while it lists such members, and
+ * forgets those that another agent has forgotten.
  */
 export class EarlierFailures {
   readonly #cluster: Cluster;
+  readonly #failed: FailedMembers;
   readonly #health: ServiceHealth;
   readonly #clock: Clock;
-  readonly #agents: () => Promise<readonly string[]>;
+  /** Resolves with the names of the other agents. */
+  #agents: () => Promise<readonly string[]> = async () => [];
   #isAnswered = false;
 
-  /** `agents` resolves with the names of the other agents. */
-  constructor(cluster: Cluster, health: ServiceHealth, clock: Clock, agents: () => Promise<readonly string[]>) {
+  constructor(cluster: Cluster, failed: FailedMembers, health: ServiceHealth, clock: Clock) {
     this.#cluster = cluster;
+    this.#failed = failed;
     this.#health = health;
     this.#clock = clock;
-    this.#agents = agents;
   }
 
-  /** Asks now, and again as long as needed. From then on, this agent answers the others. */
-  async ask(): Promise<void> {
-    // A failed request counts as one without answers, and is repeated.
-    const answers = await this.#answers().catch(() => []);
-    if (!this.#isAnswered) this.#health.addReported(answers.flatMap(({ instances }) => instances));
-    const lists = answers.filter(({ isComplete }) => isComplete && this.#isAnswered);
-    const ids = lists.map(({ instances }) => new Set(instances.map(({ id }) => id)));
-    this.#health.forgetReported(
-      ({ id, failedAt }) => Date.now() - failedAt > KEPT_MS || ids.some((one) => !one.has(id)),
+  /** Loads the failures that the last run has saved in the file `path`, and keeps the file up to date. */
+  async keepIn(path: string, files: SavedFiles): Promise<void> {
+    let last = JSON.stringify({ instances: [], members: [] });
+    const file = files.add(path, async () => {
+      const failures = this.#own();
+      const text = JSON.stringify(failures);
+      if (text === last) return;
+      const saved = { format: FAILURES_FORMAT, savedAt: Date.now(), ...failures };
+      await writeAtomically(path, [Buffer.from(JSON.stringify(saved))]);
+      last = text;
+    });
+    await file.load(FAILURES_FORMAT, (saved: Failures & { readonly savedAt: number }) => {
+      if (!isFailures(saved)) throw new Error('it has no lists of members and instances');
+      this.#add(saved, saved.savedAt);
+      last = '';
+    });
+    this.#forget([]);
+    this.#failed.onChange = () => file.changed();
+    this.#health.follow(
+      () => undefined,
+      () => file.changed(),
     );
+  }
+
+  /** Asks the agents that `agents` names now, and again as long as needed. From then on, this agent answers them. */
+  async ask(agents = this.#agents): Promise<void> {
+    this.#agents = agents;
+    const answers = await this.#answers([]);
+    if (!this.#isAnswered) for (const answer of answers) this.#add(answer);
+    this.#forget(answers.filter(({ isComplete }) => isComplete));
     this.#isAnswered ||= answers.length > 0;
-    this.#cluster.admin.failedInstances = () => this.#ownAnswer();
-    const hasReported = this.#health.all.some(({ lost }) => lost.some(({ isReported }) => isReported));
-    if ((hasReported || !this.#isAnswered) && !this.#cluster.isStopped)
+    this.#cluster.admin.failedInstances = (pruned) => this.#answer(pruned);
+    if ((this.#failed.earlier.length > 0 || !this.#isAnswered) && !this.#cluster.isStopped)
       this.#clock.after(REPEAT_MS, () => void this.ask());
   }
 
-  async #answers(): Promise<Answer[]> {
-    const agents = await this.#agents();
-    const first = Math.floor(Math.random() * agents.length);
-    const asked = [...agents.slice(first), ...agents.slice(0, first)].slice(0, ASKED);
-    return asked.length === 0 ? [] : (await this.#cluster.admin.failedInstancesAt(asked, ANSWER_MS)).filter(isAnswer);
+  /**
+   * Prunes the earlier failures that `isChosen` selects, and resolves with their number. Only a member that has seen a
+   * failure can prune it for the whole cluster, so other agents are asked to.
+   */
+  async prune(isChosen: (name: string, failedAt: number) => boolean): Promise<number> {
+    const names = this.#failed.forget(isChosen);
+    if (names.length > 0) await this.#answers(names);
+    return names.length;
   }
 
-  /** If not all instances fit, one of each service that is down comes first. */
-  #ownAnswer(): Answer {
+  /** A member that an answer has no room for is known from its instances. */
+  #add({ instances, members = [] }: Failures, savedAt?: number): void {
+    const unknown = { port: 0, tags: {}, incarnation: 0, extended: true, versions: [] };
+    this.#failed.add(members);
+    this.#failed.add(instances.map(({ member, host, failedAt }) => ({ name: member, host, failedAt, ...unknown })));
+    this.#health.addFailed(instances, savedAt);
+  }
+
+  /** At the first answer, an agent that started after a failure may not have heard of it yet. */
+  #forget(answers: readonly Answer[]): void {
+    const lists = answers.map(({ instances, members = [], startedAt = Number.POSITIVE_INFINITY }) => ({
+      names: new Set([...members.map(({ name }) => name), ...instances.map(({ member }) => member)]),
+      knowsFrom: this.#isAnswered ? 0 : startedAt,
+    }));
+    this.#failed.forget(
+      (name, failedAt) =>
+        Date.now() - failedAt > KEPT_MS ||
+        lists.some(({ names, knowsFrom }) => knowsFrom < failedAt && !names.has(name)),
+    );
+  }
+
+  /** A failed request counts as one without answers. */
+  async #answers(pruned: readonly string[]): Promise<Answer[]> {
+    try {
+      const agents = await this.#agents();
+      const first = Math.floor(Math.random() * agents.length);
+      const asked = [...agents.slice(first), ...agents.slice(0, first)].slice(0, ASKED);
+      if (asked.length === 0) return [];
+      return (await this.#cluster.admin.failedInstancesAt(asked, pruned, ANSWER_MS)).filter(isFailures) as Answer[];
+    } catch {
+      return [];
+    }
+  }
+
+  /** One instance of each service that is down comes first. */
+  #own(): Required<Failures> {
     const ranked = this.#health.all.flatMap(({ lost, isDown }) =>
       lost.map((one, i) => ({ one, rank: isDown && i === 0 ? 0 : 1 })),
     );
-    const instances: FailedInstance[] = [];
+    const instances = ranked
+      .sort((a, b) => a.rank - b.rank)
+      .map(({ one: { id, name, member, host, port, since, tags, failedAt } }) => {
+        return { id, name, member, host, port, since, tags, failedAt };
+      });
+    return { instances, members: this.#failed.all };
+  }
+
+  /** Answers another agent, which has `pruned` these members. */
+  #answer(pruned: readonly unknown[]): Answer {
+    this.#failed.forget((name) => pruned.includes(name));
+    const names = this.#failed.all.map(({ name }) => name).filter((name) => pruned.includes(name));
+    if (names.length > 0) this.#cluster.admin.prune({ names }).catch(() => undefined);
     let bytes = 0;
-    for (const { one } of ranked.sort((a, b) => a.rank - b.rank)) {
-      const { id, name, member, host, port, since, tags, failedAt } = one;
-      const instance = { id, name, member, host, port, since, tags, failedAt };
-      bytes += Buffer.byteLength(JSON.stringify(instance)) + 1;
-      if (bytes > ANSWER_BYTES) return { instances, isComplete: false };
-      instances.push(instance);
-    }
-    return { instances, isComplete: true };
+    const fits = (one: object): boolean => {
+      bytes += Buffer.byteLength(JSON.stringify(one)) + 1;
+      return bytes <= ANSWER_BYTES;
+    };
+    const own = this.#own();
+    const [instances, members] = [own.instances.filter(fits), own.members.filter(fits)];
+    const { startedAt } = this.#cluster.self;
+    return { instances, members, isComplete: bytes <= ANSWER_BYTES, ...(startedAt && { startedAt }) };
   }
 }
 
-interface Answer {
-  readonly instances: readonly FailedInstance[];
-  readonly isComplete: boolean;
-}
-
-function isAnswer(value: unknown): value is Answer {
-  return isRecord(value) && Array.isArray(value['instances']) && value['instances'].every(isFailedInstance);
+function isFailures(value: unknown): boolean {
+  if (!isRecord(value)) return false;
+  const { instances, members = [] } = value;
+  return (
+    Array.isArray(instances) && instances.every(isFailedInstance) && Array.isArray(members) && members.every(isFailure)
+  );
 }
 
 function isFailedInstance(value: unknown): boolean {

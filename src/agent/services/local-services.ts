@@ -60,6 +60,7 @@ export class LocalServices {
   #last: Promise<unknown> = Promise.resolve();
   readonly #followers: ((serviceId: string) => void)[] = [];
   #file: SavedFile | undefined;
+  #isLoading = false;
   #onReport: (() => void) | undefined;
   readonly #outputFollowers: ((serviceId: string) => void)[] = [];
   /** Grows with every change of which follow() or followOutputs() tells. */
@@ -143,6 +144,17 @@ export class LocalServices {
     return this.#inTurn(() => this.#deregister(id));
   }
 
+  /**
+   * Runs `load`, which registers services and their checks in any order. Until it ends, the services are critical, so
+   * that none passes only because its checks are still missing.
+   */
+  async loading(load: () => Promise<void>): Promise<void> {
+    this.#isLoading = true;
+    await load();
+    this.#isLoading = false;
+    this.#updateStatus('');
+  }
+
   /** Runs the steps one at a time, because two programs may register the same service concurrently. */
   #inTurn<T>(step: () => Promise<T>): Promise<T> {
     const result = this.#last.then(step);
@@ -155,10 +167,11 @@ export class LocalServices {
     this.#assertCapacity(definition.checks);
     const before = this.#services.get(id);
     const announcement = this.#announcementOf(definition);
-    const status = worstOf([
+    const checks = [
       ...definition.checks.map((check) => this.#checks.get(check.id)?.running ?? check),
       ...this.checksOf(keepsChecks ? id : ''),
-    ]);
+    ];
+    const status = this.#isLoading ? 'critical' : worstOf(checks);
     const isSame = before?.definition.name === name && before.definition.port === port;
     if (before && isSame) before.registration.replace(announcement);
     const registration =
@@ -297,6 +310,7 @@ export class LocalServices {
   }
 
   #updateStatus(serviceId: string): void {
+    if (this.#isLoading) return;
     for (const { definition, registration } of this.affectedBy(serviceId)) {
       const checks = this.checksOf(definition.id);
       const problems = checks

@@ -10,8 +10,8 @@ const SETTLE_MS = 100;
 export interface FailedInstance extends Pick<Instance, 'id' | 'name' | 'member' | 'host' | 'port' | 'since' | 'tags'> {
   /** ms since 1970. */
   readonly failedAt: number;
-  /** True when another agent has reported it. This agent may never have known the member. */
-  readonly isReported?: boolean;
+  /** For one from the last run: when it was saved. Only an instance that was registered later replaces it. */
+  readonly savedAt?: number | undefined;
 }
 
 /** A service as an operator sees it. */
@@ -94,26 +94,16 @@ export class ServiceHealth {
     });
   }
 
-  /** Adds failed instances that another agent has reported. */
-  addReported(reported: readonly FailedInstance[]): void {
+  /** Adds instances that failed before this agent started. */
+  addFailed(instances: readonly FailedInstance[], savedAt?: number): void {
     this.#settle();
-    for (const one of reported) {
+    for (const one of instances) {
       const service = this.#services.get(one.name) ?? untracked();
       if (service.instances.has(one.id) || service.lost.has(one.id)) continue;
-      service.lost.set(one.id, { ...one, isReported: true });
+      service.lost.set(one.id, { ...one, savedAt });
       this.#services.set(one.name, service);
       this.#touch(one.name);
     }
-  }
-
-  /** Forgets the reported instances that `isOver` selects. Returns the number of their members that are unknown here. */
-  forgetReported(isOver: (instance: FailedInstance) => boolean): number {
-    const over = this.all.flatMap(({ lost }) => lost.filter((one) => one.isReported && isOver(one)));
-    for (const { name, id } of over) {
-      this.#services.get(name)?.lost.delete(id);
-      this.#touch(name);
-    }
-    return new Set(over.map(({ member }) => member).filter((member) => !this.#cluster.member(member))).size;
   }
 
   /** Returns the state of a service; undefined when there is no service of this name. */
@@ -159,10 +149,10 @@ export class ServiceHealth {
       if (!instances.has(id) && this.#hasFailed(one)) lost.set(id, { ...one, failedAt: Date.now() });
     for (const one of all) {
       const known = before.get(one.id);
-      if (!known && !lost.delete(one.id)) lost.delete(lost.keys().next().value as string);
-      const statusBefore = known?.ownStatus ?? 'passing';
-      if (one.ownStatus === statusBefore) continue;
-      for (const { checked } of this.#listeners) checked(one, statusBefore);
+      if (!known && !lost.delete(one.id)) dropReplaced(lost, one);
+      // An instance's first status is no result: it is critical until its checks have run.
+      if (!known || one.ownStatus === known.ownStatus) continue;
+      for (const { checked } of this.#listeners) checked(one, known.ownStatus);
     }
     const hasPassing = all.some(({ health }) => health === 'passing');
     const hasFailing = all.some(({ health, ownStatus }) => health !== 'passing' && ownStatus !== 'draining');
@@ -170,9 +160,17 @@ export class ServiceHealth {
     else this.#services.delete(name);
   }
 
-  #hasFailed({ member, isReported = false }: Pick<FailedInstance, 'member' | 'isReported'>): boolean {
-    const status = this.#cluster.member(member)?.status;
-    return status === undefined ? isReported : status === 'dead';
+  #hasFailed({ member }: Pick<FailedInstance, 'member'>): boolean {
+    return this.#cluster.member(member)?.status === 'dead';
+  }
+}
+
+/** Drops the oldest failed instance that a new one replaces. */
+function dropReplaced(lost: Tracked['lost'], { since }: Instance): void {
+  for (const { id, savedAt = Number.NEGATIVE_INFINITY } of lost.values()) {
+    if (savedAt >= since) continue;
+    lost.delete(id);
+    return;
   }
 }
 

@@ -115,14 +115,15 @@ export class ServiceSources {
     if (folder === undefined) {
       // If opening fails, each request for a key reports the error.
       kv.open().catch(() => undefined);
-      await this.apply(settings);
+      await this.#services.loading(() => this.apply(settings));
       return;
     }
     kv.open((map) => new KvFiles(folder, map, files, log)).catch(() => undefined);
     const write = atomicWriter(join(folder, FILE));
     const text = new ServicesText(this.#services);
     const file = files.add(join(folder, FILE), () => write(text.chunks()));
-    await this.#restore(file, settings, await keepReports(folder, this.#services, files));
+    const reports = await keepReports(folder, this.#services, files);
+    await this.#services.loading(() => this.#restore(file, settings, reports));
     this.#services.keepIn(file);
   }
 

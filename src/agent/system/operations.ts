@@ -1,4 +1,4 @@
-import { systemClock } from '../../cluster/bridge/system-clock.ts';
+import { join as joinPath } from 'node:path';
 import { parseSource, type Source } from '../../cluster/seeds/sources.ts';
 import { HearsayError } from '../../index.ts';
 import { healthRoutes } from '../api/health.ts';
@@ -11,7 +11,6 @@ import { listen } from '../http/listen.ts';
 import type { HttpServer } from '../http/port.ts';
 import { metricsRoutes } from '../metrics/routes.ts';
 import { MemberFinder } from '../seeds/member-finder.ts';
-import { EarlierFailures } from '../services/earlier-failures.ts';
 import { ServiceSources } from '../services/sources.ts';
 import { addressesOf } from '../settings/options.ts';
 import type { Settings } from '../settings/table.ts';
@@ -47,8 +46,10 @@ export class Operations {
   }
 
   /** Loads what the last run has saved. It must finish before any request is served. */
-  restore(settings: Settings, folder: string | undefined): Promise<void> {
-    return this.#services.start(settings, folder);
+  async restore(settings: Settings, folder: string | undefined): Promise<void> {
+    const { catalog, files } = this.#agent;
+    if (folder !== undefined) await catalog.earlier.keepIn(joinPath(folder, 'failures.json'), files);
+    await this.#services.start(settings, folder);
   }
 
   /** Resolves after the first search for members. The agent is then ready, even if it has found nobody. */
@@ -61,7 +62,7 @@ export class Operations {
 
   /** Opens the registry now rather than on first use, so that the agent sees each instance before it crashes. */
   async #watchServices(): Promise<void> {
-    const { catalog, cluster, kv } = this.#agent;
+    const { catalog, kv } = this.#agent;
     // Every agent holds the KV store, so the peers of its map are the other agents.
     const agents = async (): Promise<readonly string[]> => {
       const map = await kv.open();
@@ -69,7 +70,7 @@ export class Operations {
       return map.peers;
     };
     await catalog.open().catch(() => undefined);
-    await new EarlierFailures(cluster, catalog.health, systemClock(true), agents).ask();
+    await catalog.earlier.ask(agents);
     catalog.recalling = undefined;
   }
 

@@ -264,9 +264,10 @@ export class View implements Channel {
   #change(): void {
     if (this.#agent.cluster.isStopped) return;
     const at = this.#clock.wallMs();
+    const { failed } = this.#agent.catalog;
     const members = this.#columns.update(
-      this.#agent.cluster.members({ all: true }),
-      (name) => this.#since.get(name) ?? at,
+      failed.members,
+      (name) => this.#since.get(name) ?? failed.failedAt(name) ?? at,
     );
     this.#since.clear();
     const events = this.#events.splice(0).map(({ name, ...event }) => ({ ...event, id: this.#columns.idOf(name) }));
@@ -316,7 +317,8 @@ export class View implements Channel {
   #beginAnew(): void {
     const before = this.#columns;
     this.#columns = new Columns();
-    this.#columns.update(this.#agent.cluster.members({ all: true }), () => this.#clock.wallMs());
+    const { failed } = this.#agent.catalog;
+    this.#columns.update(failed.members, (name) => failed.failedAt(name) ?? this.#clock.wallMs());
     this.#history.renumber((id) => this.#columns.idOf(before.get(id)?.name ?? ''));
     this.#run = newRun();
     this.#forgetSnapshot();

@@ -1,10 +1,11 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { describe, expect, test } from 'vitest';
+import { describe, expect, test, vi } from 'vitest';
 import { readEntry, writeEntry } from '../../../src/agent/services/kv-store.ts';
 import { LocalServices } from '../../../src/agent/services/local-services.ts';
 import { ServiceSources } from '../../../src/agent/services/sources.ts';
 import { readSettings } from '../../../src/agent/settings/read.ts';
+import { Registration } from '../../../src/features/registry/registration.ts';
 import { Simulation } from '../../../src/lab/sim/index.ts';
 import { suiteFolder } from '../../helpers/folders.ts';
 import { fakeContext } from '../fake-context.ts';
@@ -56,6 +57,21 @@ describe('the services of an agent', () => {
     second.services.setMaintenance('web', false, '');
     expect(second.registry.all('web')).toMatchObject([{ status: 'warning' }]);
     second.services.close();
+  });
+
+  test('a start announces no service as passing before all its checks are there', async () => {
+    const services = [
+      { name: 'web', port: 80 },
+      { name: 'db', port: 81 },
+    ];
+    const { values } = settingsOf(
+      JSON.stringify({ services, check: { name: 'alive', ttl: '10s', service_id: 'web' } }),
+    );
+    const sets = vi.spyOn(Registration.prototype, 'set');
+    const started = await start({ ...values, dataDir: join(folder, 'first-status') });
+    started.services.close();
+    const passed = sets.mock.contexts.filter((_, i) => sets.mock.calls[i][0] === 'passing');
+    expect(passed.map(({ name }) => name)).toEqual(['db']);
   });
 
   test('the deadline of a TTL check survives a restart', async () => {

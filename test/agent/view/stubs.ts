@@ -1,4 +1,5 @@
 import type { AgentContext } from '../../../src/agent/context.ts';
+import { FailedMembers } from '../../../src/agent/services/failed-members.ts';
 import { ServiceHealth } from '../../../src/agent/services/service-health.ts';
 import type { Clock } from '../../../src/core/util/clock.ts';
 import { EventBuffer } from '../../../src/core/util/event-buffer.ts';
@@ -106,6 +107,8 @@ export class StubCluster {
     return this.#list;
   }
 
+  on(): void {}
+
   events(): EventBuffer<ClusterEvent> {
     const buffer = new EventBuffer<ClusterEvent>(10_000, () => undefined);
     this.#buffers.push(buffer);
@@ -129,7 +132,8 @@ export class StubCluster {
 }
 
 export function contextOf(cluster: StubCluster): AgentContext {
-  const catalog = { health: new ServiceHealth(cluster as never) };
+  const failed = new FailedMembers(cluster as never);
+  const catalog = { failed, health: new ServiceHealth(failed) };
   const shards = { all: [], refresh: async () => undefined };
   return {
     cluster,

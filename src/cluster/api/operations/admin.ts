@@ -25,6 +25,7 @@ import { roundTripsByName } from '../calls/nearest.ts';
 import type { Requests } from '../calls/requests.ts';
 import {
   answerOperator,
+  type FailureReporter,
   isSuspicionReport,
   type OperatorPort,
   type OperatorRequest,
@@ -134,7 +135,7 @@ export class ClusterAdmin {
   readonly #requests: Requests;
   readonly #shards: Overview;
   /** @internal Set by an agent, to answer failedInstancesAt(). */
-  failedInstances: (() => unknown) | undefined;
+  failedInstances: FailureReporter | undefined;
 
   /** @internal */
   constructor(call: Bridge['call'], clock: () => Clock, requests: Requests, port: OperatorPort, shards: Overview) {
@@ -228,9 +229,9 @@ export class ClusterAdmin {
     return [...new Set([...answers.values()].flat().filter((name) => typeof name === 'string'))].sort();
   }
 
-  /** @internal Asks agents for the instances of failed members that they list. The answers are not validated. */
-  async failedInstancesAt(agents: readonly string[], timeoutMs: number): Promise<unknown[]> {
-    return [...(await this.#requests.askOperator(agents, { what: 'failedInstances' }, timeoutMs)).values()];
+  /** @internal Asks agents for the failed members and instances that they list. The answers are not validated. */
+  async failedInstancesAt(agents: readonly string[], pruned: readonly string[], timeoutMs: number): Promise<unknown[]> {
+    return [...(await this.#requests.askOperator(agents, { what: 'failedInstances', pruned }, timeoutMs)).values()];
   }
 
   /**

@@ -6,7 +6,8 @@ import { programReportOf } from './program-report.ts';
 
 /** What ClusterAdmin asks the application thread of another member. Request and answer are JSON. */
 export type OperatorRequest =
-  | { readonly what: 'maps' | 'drainShards' | 'program' | 'failedInstances' }
+  | { readonly what: 'maps' | 'drainShards' | 'program' }
+  | { readonly what: 'failedInstances'; readonly pruned: readonly string[] }
   | { readonly what: 'suspicion'; readonly name: string }
   | { readonly what: 'drain'; readonly service: string | undefined; readonly undo: boolean };
 
@@ -26,6 +27,9 @@ export interface OperatorShards {
   startDrain(): number | string;
 }
 
+/** Returns the failures that an agent lists. It gets the names of the members that the asking agent has pruned. */
+export type FailureReporter = (pruned: readonly unknown[]) => unknown;
+
 /** Maximum number of map names in one answer, so that the answer stays within its size limit. */
 const NAMES_MAX = 200;
 
@@ -36,14 +40,14 @@ const NAMES_MAX = 200;
 export async function answerOperator(
   port: OperatorPort,
   shards: OperatorShards,
-  admin: { suspicions(): Promise<readonly SuspicionReport[]>; readonly failedInstances: (() => unknown) | undefined },
+  admin: { suspicions(): Promise<readonly SuspicionReport[]>; readonly failedInstances: FailureReporter | undefined },
   request: unknown,
 ): Promise<unknown> {
-  const { what, name, service, undo } = isRecord(request) ? request : ({} as Record<string, unknown>);
+  const { what, name, service, undo, pruned } = isRecord(request) ? request : ({} as Record<string, unknown>);
   if (what === 'maps') return port.mapNames().slice(0, NAMES_MAX);
   if (what === 'program') return programReportOf(await port.stats());
   if (what === 'suspicion') return (await admin.suspicions()).find((one) => one.name === name) ?? null;
-  if (what === 'failedInstances') return admin.failedInstances?.();
+  if (what === 'failedInstances') return admin.failedInstances?.(Array.isArray(pruned) ? pruned : []);
   if (what === 'drainShards') return shards.startDrain();
   if (what !== 'drain') return undefined;
   const chosen = port.instances().filter((one) => service === undefined || one.name === service);
