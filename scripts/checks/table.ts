@@ -61,7 +61,7 @@ function commit(): Check[] {
 }
 
 /** These suites take minutes, and depend on other projects more than on a change. */
-const RELEASE_SUITES = ['installs', 'tools', 'runtimes', 'ecosystem'];
+const RELEASE_SUITES = ['installs', 'tools', 'runtimes', 'ecosystem', 'spring'];
 
 /** `.ci/run`. The costliest checks run on Node 24: it simulates faster than Node 20, and has a compile cache. */
 function ci(): Check[] {

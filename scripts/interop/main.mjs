@@ -67,8 +67,13 @@ const SUITES = {
     prepare: () => ({
       CONSUL_GO: buildGo('consul'),
       CONSUL_NPM: installPackages('consul'),
+      JAVA: findProgram('java', 'default-jdk-headless'),
+      UWS: attempt('uws', installUws) ?? '',
       CONSUL_PROMETHEUS: optional('Prometheus with consul_sd_configs', installPrometheusWithConsul),
     }),
+  },
+  spring: {
+    prepare: () => ({ SPRING_4: installSpring('3.5.7', '2025.0.0'), SPRING_5: installSpring('4.0.0', '2025.1.0') }),
   },
   restarts: {
     isLong: true,
@@ -456,6 +461,18 @@ function installPackages(name) {
   mkdirSync(folder, { recursive: true });
   copyFileSync(wanted, join(folder, 'package.json'));
   if (npmInstall(folder).status !== 0) throw new Unavailable('npm could not install what it needs');
+  return folder;
+}
+
+/** Returns the folder with the libraries of these versions of Spring Boot and Spring Cloud. */
+function installSpring(boot, cloud) {
+  findProgram('javac', 'default-jdk-headless');
+  const folder = join(OUT, `spring-${boot}-${cloud}`);
+  const goal = 'org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy-dependencies';
+  const properties = [`-Dboot=${boot}`, `-Dcloud=${cloud}`, `-DoutputDirectory=${folder}`];
+  note(`installing Spring Cloud ${cloud}, unless that was done before`);
+  const { status } = run(findProgram('mvn', 'maven'), ['-q', '-B', '-f', pathOf('spring'), ...properties, goal]);
+  if (status !== 0) throw new Unavailable(`Maven could not install Spring Cloud ${cloud}`);
   return folder;
 }
 

@@ -1,6 +1,6 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
-import { type HttpRequest, type HttpResponse, type Route, text } from './http/port.ts';
+import { acceptsGzip, type HttpRequest, type HttpResponse, type Route, text } from './http/port.ts';
 
 const TYPES: Readonly<Record<string, string>> = {
   html: 'text/html; charset=utf-8',
@@ -37,7 +37,7 @@ function pageRoute(folder: string, name: string): Route {
     vary: 'accept-encoding',
   };
   return page(name === 'index.html' ? '/' : `/${name}`, (request) =>
-    /\bgzip\b/.test(request.headers['accept-encoding'] ?? '')
+    acceptsGzip(request)
       ? { status: 200, headers: { ...headers, 'content-encoding': 'gzip' }, body: packed }
       : { status: 200, headers, body: plain },
   );

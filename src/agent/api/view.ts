@@ -1,5 +1,5 @@
 import type { AgentContext } from '../context.ts';
-import { HttpError, json, type Route } from '../http/port.ts';
+import { acceptsGzip, HttpError, json, type Route } from '../http/port.ts';
 import type { MemberDetails } from '../view/messages.ts';
 import type { View } from '../view/view.ts';
 import { toInstance } from './services.ts';
@@ -17,7 +17,7 @@ export function viewRoutes({ cluster, catalog }: AgentContext, view: View): read
         const common = { etag, 'cache-control': 'no-cache', vary: 'accept-encoding' };
         if (headers['if-none-match'] === etag) return { status: 304, headers: common };
         const type = { ...common, 'content-type': 'application/json' };
-        if (!/\bgzip\b/.test(headers['accept-encoding'] ?? '')) return { status: 200, headers: type, body };
+        if (!acceptsGzip({ headers })) return { status: 200, headers: type, body };
         return { status: 200, headers: { ...type, 'content-encoding': 'gzip' }, body: await gzip };
       },
     },

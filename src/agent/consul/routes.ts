@@ -47,7 +47,8 @@ export function consulRoutes(agent: AgentContext, clock: Clock): readonly Route[
       (what): Route => ({
         method: 'GET',
         path: `/v1/status/${what}`,
-        access: 'read',
+        // As in Consul. Clients ask it without their token, to see whether the agent runs.
+        access: 'open',
         summary: `Names this agent, because no other has to be asked. There ${what === 'leader' ? 'is no leader' : 'are no servers'}.`,
         handle: () => json(what === 'leader' ? cluster.self.address : [cluster.self.address]),
       }),

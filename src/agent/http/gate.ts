@@ -102,8 +102,11 @@ export class HttpGate {
    * If the agent has no tokens, the client's is ignored. As in Consul without ACLs, a token left in a client's settings
    * then does no harm and grants nothing.
    */
-  tokenOf({ headers }: RequestHead): string | undefined {
-    return this.#tokens.length > 0 ? tokenIn(headers) : undefined;
+  tokenOf(head: RequestHead): string | undefined {
+    if (this.#tokens.length === 0) return undefined;
+    // One of them may be meant for a proxy on the way.
+    const sent = tokensIn(head);
+    return sent.find((token) => this.#isValid(token)) ?? sent[0];
   }
 
   /** Whether a request that was authorized earlier, with this result of tokenOf(), may go on. */
@@ -122,7 +125,8 @@ export class HttpGate {
     if (access === 'write') {
       throw unauthorized(`Writing over TCP needs a token. ${this.#whereTokensAre()} ${USE_SOCKET}`);
     }
-    const host = headers['host'] ?? '';
+    // HTTP/1.0 needs no Host header, and a browser always sends one.
+    const { host = 'localhost' } = headers;
     if (!this.#isOwnHost(host)) {
       const name = hostName(host);
       throw new HttpError(
@@ -163,15 +167,16 @@ function digest(token: string): Uint8Array {
   return createHash('sha256').update(token).digest();
 }
 
-/** Returns the request's token: a bearer token, or one in the form that Consul's clients send. */
-function tokenIn(headers: RequestHead['headers']): string | undefined {
-  const bearer = /^Bearer +(\S+) *$/i.exec(headers['authorization'] ?? '')?.[1];
-  if (bearer !== undefined) return bearer;
-  if (headers['authorization'] !== undefined) return '';
-  if (headers['x-consul-token']) return headers['x-consul-token'];
+/** Returns the tokens in the three places that Consul reads, and among the protocols of a WebSocket. */
+function tokensIn({ headers, target }: RequestHead): string[] {
   const protocols = headers['sec-websocket-protocol']?.split(/ *, */) ?? [];
   const carrier = protocols.find((protocol) => protocol.startsWith(TOKEN_PROTOCOL));
-  return carrier && Buffer.from(carrier.slice(TOKEN_PROTOCOL.length), 'base64url').toString();
+  return [
+    /^Bearer +(\S+) *$/i.exec(headers['authorization'] ?? '')?.[1],
+    headers['x-consul-token'],
+    new URLSearchParams(/\?.*/.exec(target)?.[0]).get('token'),
+    carrier && Buffer.from(carrier.slice(TOKEN_PROTOCOL.length), 'base64url').toString(),
+  ].filter((token): token is string => Boolean(token));
 }
 
 function unauthorized(message: string): HttpError {

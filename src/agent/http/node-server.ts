@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import {
   createServer,
-  type IncomingMessage,
+  IncomingMessage,
   type RequestListener,
   type Server,
   type ServerOptions,
@@ -22,6 +22,22 @@ import type { Certificate, Endpoint, ServerFace } from './server-face.ts';
 const EMPTY = new Uint8Array(0);
 /** The listen backlog. It is large because a thousand viewers may reconnect at once when their agent restarts. */
 const BACKLOG = 4096;
+
+/**
+ * A request that counts as an upgrade only if it asks for a WebSocket. Node passes any other offer to the 'upgrade'
+ * listener too, such as the `h2c` of Java's client, and RFC 9110, 7.8 lets a server ignore those.
+ */
+class Message extends IncomingMessage {
+  declare isOffer: boolean;
+
+  get upgrade(): boolean {
+    return this.isOffer && (this.method === 'CONNECT' || /^websocket$/i.test(this.headers.upgrade ?? ''));
+  }
+
+  set upgrade(isOffer: boolean) {
+    this.isOffer = isOffer;
+  }
+}
 
 /** The HTTP server built on `node:http` and `ws`, which works wherever Node runs. */
 export class NodeServer implements ServerFace {
@@ -56,6 +72,7 @@ export class NodeServer implements ServerFace {
     const { limits } = this.#dispatcher;
     const isLocalSocket = 'path' in endpoint;
     const options = {
+      IncomingMessage: Message as typeof IncomingMessage,
       maxHeaderSize: HEADER_BYTES,
       headersTimeout: limits.requestMs,
       requestTimeout: limits.requestMs,

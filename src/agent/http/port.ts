@@ -182,3 +182,8 @@ export function bodyOf({ body }: Pick<HttpRequest, 'body'>): unknown {
     throw new HttpError(400, `The body is not JSON${place === undefined ? '' : `: there is a mistake ${place}`}.`);
   }
 }
+
+/** `gzip;q=0` refuses it. */
+export function acceptsGzip({ headers }: Pick<HttpRequest, 'headers'>): boolean {
+  return /\bgzip\b(?! *; *q=0(\.0*)? *(,|$))/i.test(headers['accept-encoding'] ?? '');
+}

@@ -71,7 +71,6 @@ describe('who may ask the agent what', () => {
   test('a wrong token is refused', () => {
     for (const headers of [
       { authorization: 'Bearer wrong' },
-      { authorization: 'Basic YTpi' },
       { 'x-consul-token': 'wrong' },
       { 'sec-websocket-protocol': 'hearsay, token.d3Jvbmc' },
     ]) {
@@ -92,6 +91,12 @@ describe('who may ask the agent what', () => {
     for (const headers of [BEARER, { 'x-consul-token': TOKEN }, { 'sec-websocket-protocol': `hearsay, ${carrier}` }]) {
       expect(outcome('read', withHeaders(REMOTE, headers)), JSON.stringify(headers)).toBe('allowed');
     }
+  });
+
+  test('credentials for a proxy are no token, and do not hide one', () => {
+    expect(outcome('read', withHeaders(LOCAL, { authorization: 'Basic YTpi' }))).toMatch(/^401 .*needs a token/);
+    for (const authorization of ['Basic YTpi', 'Bearer of-the-proxy'])
+      expect(outcome('read', withHeaders(REMOTE, { authorization, 'x-consul-token': TOKEN }))).toBe('allowed');
   });
 
   test('two tokens are valid while clients change from one to the other', () => {

@@ -141,6 +141,52 @@ export function httpServerContract(name: string, choice: Pick<ListenOptions, 'se
       expect((await ask(server, '/numbers', { method: 'HEAD' })).status).toBe(200);
     });
 
+    test.each([
+      { connection: 'Upgrade, HTTP2-Settings', upgrade: 'h2c', 'http2-settings': 'AAEAAEAAAAIAAAAB' },
+      { connection: 'Upgrade', upgrade: 'TLS/1.2' },
+      { expect: '100-continue' },
+      { 'accept-encoding': 'gzip, deflate, br', te: 'trailers' },
+    ])('a request that adds %j gets the same answer as without', async (headers) => {
+      const body = 'x'.repeat(50_000);
+      for (const isLocal of [false, true]) {
+        expect((await ask(server, '/echo/a?q=b', { headers, isLocal })).text).toBe('a b\n');
+        expect((await ask(server, '/echo/a', { method: 'POST', body, headers, isLocal })).text).toBe(`${body}\n`);
+      }
+      expect((await ask(server, '/live', { headers })).status).toBe(426);
+    });
+
+    test('a connection stays usable after an ignored upgrade, and a client that waits is told to continue', async () => {
+      const client = await RawClient.connect(server);
+      const head = 'HTTP/1.1\r\nHost: localhost\r\nConnection: Upgrade\r\nUpgrade: h2c\r\n';
+      client.send(`GET /echo/first ${head}\r\n`);
+      await client.until('first null');
+      client.send(`POST /echo/a ${head}Expect: 100-continue\r\nContent-Length: 6\r\n\r\n`);
+      await client.until('100 Continue');
+      client.send('second');
+      expect(await client.until('second')).toMatch(/first null.*100 Continue.*200 OK.*second/s);
+      client.socket.destroy();
+    });
+
+    test('HTTP/1.0 is answered without a Host header too, but uWebSockets.js refuses it', async () => {
+      const client = await RawClient.connect(server);
+      client.send('GET /secret HTTP/1.0\r\n\r\n');
+      expect(await client.untilClosed()).toMatch(server.kind === 'uws' ? /^HTTP\/1.1 505 / : /200 OK.*secret/s);
+    });
+
+    test('a token counts in each place that Consul reads, and a fault is logged without it', async () => {
+      server.replaceTokens(['a+b?c']);
+      const statusOf = async (query: string, headers = {}) =>
+        (await ask(server, `/secret${query}`, { headers })).status;
+      expect([
+        await statusOf('?wait=1s&token=a%2Bb?c'),
+        await statusOf('?token=', { 'x-consul-token': 'a+b?c' }),
+        await statusOf('', { authorization: 'bearer a+b?c' }),
+        await statusOf('?token=wrong'),
+      ]).toEqual([200, 200, 200, 401]);
+      await ask(server, '/fault?token=a%2Bb?c');
+      expect(faults.splice(0)).toEqual(['GET /fault: a fault of ours']);
+    });
+
     test('an answer that says "as before" has no length', async () => {
       const { status, headers } = await ask(server, '/unchanged');
       expect([status, headers.etag, headers['content-length']]).toEqual([304, '"1"', undefined]);
