@@ -14,7 +14,7 @@ import { type AgentLogbook, openLog } from './log.ts';
 import { Programs } from './programs.ts';
 import { firstContact } from './seeds/first-contact.ts';
 import { type FirstMembers, findFirstMembers } from './seeds/first-members.ts';
-import { FormerMembers } from './seeds/former-members.ts';
+import { FormerMembers, MEMBERS_FILE } from './seeds/former-members.ts';
 import { Catalog } from './services/catalog.ts';
 import { KvStore } from './services/kv-store.ts';
 import { LocalServices } from './services/local-services.ts';
@@ -23,7 +23,8 @@ import { LiveSettings } from './settings/live-settings.ts';
 import { clusterOptions, httpOptions, readKeys, readTokens } from './settings/options.ts';
 import type { ReadSettings } from './settings/read.ts';
 import { ShardHealth } from './shard-health.ts';
-import { claimDataFolder, tieToKeys } from './system/data-folder.ts';
+import { claimDataFolder, type DataFolder } from './system/data-folder.ts';
+import { objectionTo, tieToKeys } from './system/folder-cluster.ts';
 import { Operations } from './system/operations.ts';
 import { answers, checkSocketPath, makeRuntimeFolder, publish, removeStale, socketPath } from './system/places.ts';
 import { SavedFiles } from './system/saved-files.ts';
@@ -68,6 +69,7 @@ export class Agent implements AgentContext {
   readonly #former: FormerMembers;
   #server: HttpServer | undefined;
   #view: View | undefined;
+  #folder: DataFolder | undefined;
   /** Path of the unix socket. */
   #socket: string | undefined;
   #leaving: Promise<void> | undefined;
@@ -133,14 +135,16 @@ export class Agent implements AgentContext {
     const cluster = (await joinWithNewKeys(values, options, start, log)) ?? (await start(options));
     const agent = new Agent(cluster, log, setup, first);
     try {
-      const folder = setup.isDev ? undefined : await claimDataFolder(values, cluster.name);
+      const objection = (path: string) => unlessAborted(cancel, objectionTo(path, values, cluster));
+      const folder = setup.isDev ? undefined : await claimDataFolder(values, cluster.name, objection, log);
+      agent.#folder = folder;
       const { keysFile } = values;
-      if (folder !== undefined && !isTransient(values)) await agent.#loadMembers(folder);
-      const onKeys = folder === undefined ? undefined : await tieToKeys(values, folder, agent);
+      if (folder) await agent.#loadMembers(folder.path);
+      const onKeys = folder?.isDefault ? await tieToKeys(folder.path, values, agent) : undefined;
       if (keysFile !== undefined)
         await keepKeys(keysFile, existsSync(keysFile) ? readKeys(values) : [], values.keys ?? [], agent, onKeys);
-      agent.#former.keep();
-      await agent.#operations.restore(values, folder);
+      agent.#former.keep(folder?.isDefault ?? false);
+      await agent.#operations.restore(values, folder?.path);
       await unlessAborted(cancel, agent.#listen(httpOptions(values, undefined, cluster.self.host)));
       await unlessAborted(cancel, agent.#operations.start(values));
     } catch (error) {
@@ -175,9 +179,10 @@ export class Agent implements AgentContext {
 
   /** Throws when the agent has lost its key since a run with other machines, because it would stay alone unnoticed. */
   async #loadMembers(folder: string): Promise<void> {
-    const { keys = [], keysFile } = this.#settings.values;
-    const path = join(folder, 'members.json');
-    const remote = await this.#former.load(path, this.files);
+    const { values } = this.#settings;
+    const { keys = [], keysFile } = values;
+    const path = join(folder, MEMBERS_FILE);
+    const remote = await this.#former.load(folder, this.files, !isTransient(values));
     if (remote !== undefined && keys.length === 0 && keysFile === undefined)
       throw invalidConfig(`${needsKey(`the last run knew a member at ${remote}`)}. To forget it, delete ${path}`);
   }
@@ -288,13 +293,14 @@ export class Agent implements AgentContext {
     // Remove the unix socket's file, because uWebSockets.js does not delete it on close.
     if (this.#socket) await removeStale(this.#socket);
     await this.#operations.close(Math.max(CLOSE_MS, endsAt - Date.now()));
+    await this.#folder?.unlock();
     this.#end();
   }
 }
 
 /**
- * True when the agent binds to port 0. It then gets a new address at each start, so it does not save its members for
- * rejoining after a restart.
+ * True when the agent binds to port 0. It then gets a new address at each start, so it does not rejoin the members of
+ * its last run.
  */
 function isTransient({ bind }: ReadSettings['values']): boolean {
   return bind?.endsWith(':0') ?? false;

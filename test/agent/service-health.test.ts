@@ -94,7 +94,7 @@ async function afterCrashes() {
   const path = join(folder, 'failures.json');
   const filesOf = () => new SavedFiles(new AgentLogbook('error', () => undefined));
   const files = filesOf();
-  await earlier.keepIn(path, files);
+  await earlier.keepIn(folder, files);
   await earlier.ask();
   await register('n1');
   await files.close();
@@ -110,7 +110,7 @@ async function afterCrashes() {
     const cluster = sim.cluster('late');
     void cluster.join([sim.cluster('n2').self.address]);
     const late = watchersOf(cluster, { after: (_, run) => timers.push(run) });
-    if (hasFile) await late.earlier.keepIn(path, filesOf());
+    if (hasFile) await late.earlier.keepIn(folder, filesOf());
     late.health.track(cluster.registry());
     await first.until(() => cluster.member('n0') !== undefined);
     const ask = () =>

@@ -1,10 +1,16 @@
 // @module-tag long
 // Where an agent without --data-dir keeps its state.
-import { existsSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import { execFileSync } from 'node:child_process';
+import { cpSync, existsSync, readdirSync, readFileSync, rmSync, utimesSync } from 'node:fs';
+import { hostname } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { freePort } from '../../scripts/helpers/programs.mjs';
+import { ROOT } from '../../scripts/release/build.ts';
+import { fileName } from '../../src/agent/system/places.ts';
+import { startNode } from '../helpers/clusters.ts';
 import { testFolder } from '../helpers/folders.ts';
+import { holdDefaultPorts } from '../helpers/servers.ts';
 import { ANY_PORT, Machine } from './machine.ts';
 
 let machine: Machine;
@@ -30,6 +36,7 @@ async function startWith(keys: string, flags = NAMED) {
   await program.until(/dashboard: .*\n.*\n/);
   const url = /dashboard: (http:\S+?)\/?\s/.exec(program.output)?.[1];
   return {
+    program,
     async write(name: string) {
       await fetch(`${url}/v1/kv/${name}`, { method: 'PUT', body: 'v' });
       await fetch(`${url}/v1/agent/service/register`, { method: 'PUT', body: JSON.stringify({ Name: name, Port: 1 }) });
@@ -82,10 +89,10 @@ async function writeWith(keys: string, flags = NAMED) {
 }
 
 /** Expects that the agent refuses to start with these keys, and returns the file that it says to delete. */
-async function refusedWith(keys: string): Promise<string> {
-  const program = machine.start([...agentFlags, ...NAMED], env({ HEARSAY_KEYS: keys }));
-  await program.until(/dashboard: |other keys.*\n/);
-  expect(program.output).toMatch(/other keys.*--data-dir FOLDER/);
+async function refusedWith(keys: string, flags = NAMED, other = 'keys'): Promise<string> {
+  const program = machine.start([...agentFlags, ...flags], env({ HEARSAY_KEYS: keys }));
+  await program.until(/dashboard: |with other .*\n/);
+  expect(program.output).toMatch(new RegExp(`with other ${other}.*--data-dir FOLDER`));
   expect(await program.ended()).toBeGreaterThan(0);
   return /delete (\S+)/.exec(program.output)?.[1] ?? '';
 }
@@ -131,6 +138,74 @@ it.each([false, true])('the data stays through a key rotation at run time, with 
   expect(await (await startWith(hasFile ? KEY_A : KEY_B, flags)).read()).toEqual(KEPT);
 });
 
+const joining = (...seeds) => [...NAMED, ...seeds.flatMap((seed) => ['--join', seed])];
+
+it.each(['none', KEY_A])('with the keys %j, the data of staging stays out of production', async (keys) => {
+  const options = { keys: keys === 'none' ? keys : [keys] };
+  const [staging, production] = [await startNode('web', options), await startNode('web', options)];
+  await (await writeWith(keys, joining(staging.self.address))).stop();
+  await refusedWith(keys, NAMED, 'seeds');
+  const file = await refusedWith(keys, joining(production.self.address), 'seeds');
+  expect(production.registry().allNames).toEqual([]);
+  rmSync(file);
+  expect(await (await startWith(keys, joining(production.self.address))).read()).toEqual(KEPT);
+});
+
+it('data that an agent got alone stays out of a cluster that does not answer yet', async () => {
+  await (await writeWith('none')).kill();
+  await refusedWith('none', joining(`127.0.0.1:${await freePort()}`), 'seeds');
+});
+
+it('the data stays when a seed is added, or when new seeds lead to a member of the last run', async () => {
+  const [first, second] = [await startNode('first', { keys: 'none' }), await startNode('second', { keys: 'none' })];
+  await second.join([first.self.address]);
+  await (await writeWith('none', joining(first.self.address))).stop();
+  await (await startWith('none', joining(`exec=echo ${second.self.address}`))).stop();
+  await Promise.all([first.stop(), second.stop()]);
+  const again = await startWith('none', joining('127.0.0.1:1', `exec=echo ${second.self.address}`));
+  expect(await again.read()).toEqual(KEPT);
+});
+
+it('agents without a name find their data, whichever ports are free', async () => {
+  await holdDefaultPorts();
+  const startBoth = async () => [await start(), await start()];
+  const before = await startBoth();
+  await Promise.all(before.map((agent, i) => agent.write(`s${i}`).then(agent.kill)));
+  await startNode('program', { bind: undefined, rejoinIntervalMs: 0 });
+  const after = await startBoth();
+  expect(after[0].program.output).not.toContain(':7946 ');
+  expect(await Promise.all(after.map((agent) => agent.read()))).toEqual([
+    [['s0'], ['s0']],
+    [['s1'], ['s1']],
+  ]);
+  expect(readdirSync(state())).toHaveLength(2);
+});
+
+it('an agent without a name passes over the folder of another cluster only for one of its own', async () => {
+  await holdDefaultPorts();
+  const [a, b] = [await writeWith(KEY_A, []), await startWith(KEY_B, [])];
+  await b.write('b');
+  await Promise.all([a.kill(), b.kill()]);
+  await refusedWith('none', []);
+  expect(await (await startWith(KEY_B, [])).read()).toEqual([['b'], ['b']]);
+});
+
+// Guarantee release-2
+it('an agent without a name takes over the latest folder of release 0.9.0, but not that of a fixed port', async () => {
+  await holdDefaultPorts();
+  const folderOf = (port) => join(state(), `agent-${fileName(`${hostname()}-${port}`)}`);
+  for (const port of [8190, 8191])
+    cpSync(join(ROOT, 'test/released/97fb6611/agent'), folderOf(port), { recursive: true });
+  rmSync(join(folderOf(8190), 'services.json'));
+  utimesSync(folderOf(8190), 1, 1);
+  await (await writeWith('', ['--name', `${hostname()}-8192`, ...ANY_PORT])).kill();
+  expect(await (await start()).read()).toEqual([
+    ['app/bytes', 'app/limit', 'köln'],
+    ['web-1', 'db'],
+  ]);
+  expect(readdirSync(state())).toHaveLength(3);
+});
+
 it('a folder that is given goes with any keys', async () => {
   const flags = [...NAMED, '--data-dir', join(home, 'data')];
   await (await writeWith(KEY_A, flags)).kill();
@@ -139,12 +214,33 @@ it('a folder that is given goes with any keys', async () => {
 
 it('an agent does not start in the folder of a running one', async () => {
   await start('--name', 'a', ...ANY_PORT);
-  const refusal = { output: expect.stringMatching(/the agent at .*a\.sock uses .*--data-dir FOLDER/) };
+  const refusal = { output: expect.stringMatching(/another agent uses .*agent-a\. .*--data-dir FOLDER/) };
   const otherSession = env({ XDG_RUNTIME_DIR: testFolder() });
   expect(await machine.run([...agentFlags, '--name', 'a', ...ANY_PORT], otherSession)).toMatchObject(refusal);
   const sameFolder = ['--data-dir', join(state(), 'agent-a')];
   expect(await machine.run([...agentFlags, '--name', 'b', ...ANY_PORT, ...sameFolder])).toMatchObject(refusal);
   expect(readdirSync(state())).toEqual(['agent-a']);
+});
+
+it('an agent keeps its folder when its runtime folder is removed, and a copy of the folder is free', async () => {
+  const [data, copy] = [join(home, 'data'), join(home, 'copy')];
+  const first = await writeWith('', [...NAMED, '--data-dir', data]);
+  rmSync(join(machine.runtime, 'hearsay'), { recursive: true });
+  const second = [...ANY_PORT, '--name', 'b', '--data-dir'];
+  expect((await machine.run([...agentFlags, ...second, data])).output).toContain(`another agent uses ${data}`);
+  // Paused, so that no file is replaced during the copy.
+  first.program.signal('SIGSTOP');
+  execFileSync('cp', ['-a', data, copy]);
+  first.program.signal('SIGCONT');
+  expect(await (await start(...second, copy)).read()).toEqual(KEPT);
+});
+
+it('`config check` refuses a default folder that cannot be made, which --dev does not need', async () => {
+  const homeless = env({ HOME: machine.write('file', '') });
+  const refusal = { code: 1, output: expect.stringMatching(/dataDir: .*--data-dir FOLDER/) };
+  expect(await machine.run(['config', 'check'], homeless)).toEqual(refusal);
+  expect(await machine.run(['config', 'check', '--data-dir', join(home, 'data')], homeless)).toMatchObject({ code: 0 });
+  await machine.start([...agentFlags, '--dev'], homeless).until(/dev-1 is ready/);
 });
 
 it('an agent that cannot make its folder does not start, and names the flag', async () => {

@@ -28,3 +28,9 @@ export async function findFirstMembers({ join, alone }: Settings): Promise<First
   const through = `${Config.NodeName}, the first agent of this machine`;
   return { seeds: [formatHostPort(Member.Addr, Member.Port)], through };
 }
+
+/** Returns the addresses that the other kinds of seeds give now. A lookup that fails gives none. */
+export async function lookUpSeeds(join: readonly string[]): Promise<string[]> {
+  const sources = join.flatMap((way) => parseSource(way) ?? []);
+  return (await Promise.all(sources.map((source) => source.find().catch(() => [])))).flat();
+}

@@ -1,3 +1,5 @@
+import { readFile } from 'node:fs/promises';
+import { join } from 'node:path';
 import { writeAtomically } from '../../cluster/api/maps/atomic-file.ts';
 import { isOwnIp } from '../../cluster/input/advertise.ts';
 import type { Source } from '../../cluster/seeds/sources.ts';
@@ -5,11 +7,21 @@ import { parseAddressParts, parseIp } from '../../core/util/address.ts';
 import type { Cluster, Member } from '../../index.ts';
 import type { SavedFile, SavedFiles } from '../system/saved-files.ts';
 
+export const MEMBERS_FILE = 'members.json';
 const MEMBERS_FORMAT = 1;
 /** Maximum number of members that are remembered. A few suffice, because only one of them has to answer. */
 export const REMEMBERED_MAX = 8;
 
 type Entry = readonly [name: string, address: string];
+
+interface LastRun {
+  /** The entries of `join` with spaces between them. Without any, it is 'alone' or ''. */
+  readonly seeds: string;
+  readonly members: readonly Entry[];
+}
+
+/** These seeds all mean the cluster of this machine. */
+const LOCAL_SEEDS = ['', 'alone', '127.0.0.1', '127.0.0.1:7946'];
 
 /**
  * Remembers some members, so that the agent can rejoin through them at its next start. The other members never try to
@@ -29,6 +41,7 @@ export class FormerMembers implements Source {
   /** The members of the last run, which the agent tries to reconnect to until it is in a cluster again. */
   #sought: readonly Entry[] = [];
   #hasAsked = false;
+  #hasSameSeeds = false;
   #file: SavedFile | undefined;
 
   constructor(cluster: Cluster, seeds: string) {
@@ -37,21 +50,24 @@ export class FormerMembers implements Source {
   }
 
   /**
-   * Loads the members of the last run from the file `path`. Returns the address of one on another machine, if there is
-   * any.
+   * Loads the members of the last run from `folder`, and looks for them if the agent `rejoins`. Returns the address of
+   * such a member on another machine, if there is any.
    */
-  async load(path: string, files: SavedFiles): Promise<string | undefined> {
+  async load(folder: string, files: SavedFiles, rejoins: boolean): Promise<string | undefined> {
+    const path = join(folder, MEMBERS_FILE);
     const file = files.add(path, () => {
       const saved = { format: MEMBERS_FORMAT, seeds: this.#seeds, members: [...this.#remembered] };
       return writeAtomically(path, [Buffer.from(JSON.stringify(saved))]);
     });
-    this.#sought = await read(file, this.#seeds);
+    const last = await file.load(MEMBERS_FORMAT, parse);
+    this.#hasSameSeeds = last?.seeds === this.#seeds;
+    if (last && this.#hasSameSeeds && rejoins) this.#sought = last.members;
     this.#file = file;
     return this.#sought.map(([, address]) => address).find(isRemote);
   }
 
-  /** From now on, saves the members of this run to the loaded file. */
-  keep(): void {
+  /** From now on, saves the members of this run to the loaded file. With `savesSeeds`, it saves new seeds even alone. */
+  keep(savesSeeds: boolean): void {
     this.#cluster.on('join', (member) => {
       if (this.#remembered.size < REMEMBERED_MAX || this.#remembered.has(member.name)) this.#choose();
     });
@@ -59,7 +75,7 @@ export class FormerMembers implements Source {
       if (this.#remembered.has(name)) this.#choose();
     };
     this.#cluster.on('dead', replace).on('leave', replace);
-    if (this.#cluster.members().length > 1) this.#choose();
+    if (this.#cluster.members().length > 1 || (savesSeeds && !this.#hasSameSeeds)) this.#choose();
   }
 
   /**
@@ -103,8 +119,19 @@ function isRemote(address: string): boolean {
   return ip !== undefined && !isOwnIp(ip);
 }
 
-async function read(file: SavedFile, seeds: string): Promise<Entry[]> {
-  const parse = (saved: { seeds: string; members: Entry[] }): Entry[] =>
-    saved.seeds === seeds ? [...new Map(saved.members)].slice(0, REMEMBERED_MAX) : [];
-  return (await file.load(MEMBERS_FORMAT, parse)) ?? [];
+function parse({ seeds, members }: LastRun): LastRun {
+  return { seeds: String(seeds), members: [...new Map(members)].slice(0, REMEMBERED_MAX) };
+}
+
+/** Resolves with undefined when the folder has no usable file. load() reports why. */
+export function readLastRun(folder: string): Promise<LastRun | undefined> {
+  return readFile(join(folder, MEMBERS_FILE), 'utf8')
+    .then((text) => parse(JSON.parse(text)))
+    .catch(() => undefined);
+}
+
+export function sharesSeed(last: LastRun, seeds: readonly string[]): boolean {
+  const had = (seed: string): boolean => ` ${last.seeds} `.includes(` ${seed} `);
+  const isLocal = seeds.length === 0 || seeds.some((seed) => LOCAL_SEEDS.includes(seed));
+  return seeds.some(had) || (isLocal && LOCAL_SEEDS.some(had));
 }

@@ -1,3 +1,4 @@
+import { join } from 'node:path';
 import { writeAtomically } from '../../cluster/api/maps/atomic-file.ts';
 import { isRecord } from '../../cluster/input/checks.ts';
 import type { Clock } from '../../core/util/clock.ts';
@@ -6,6 +7,7 @@ import type { SavedFiles } from '../system/saved-files.ts';
 import { type FailedMembers, type Failure, isFailure } from './failed-members.ts';
 import type { FailedInstance, ServiceHealth } from './service-health.ts';
 
+export const FAILURES_FILE = 'failures.json';
 const FAILURES_FORMAT = 1;
 const ASKED = 3;
 const ANSWER_MS = 1000;
@@ -47,8 +49,9 @@ export class EarlierFailures {
     this.#clock = clock;
   }
 
-  /** Loads the failures that the last run has saved in the file `path`, and keeps the file up to date. */
-  async keepIn(path: string, files: SavedFiles): Promise<void> {
+  /** Loads the failures that the last run has saved in `folder`, and keeps them up to date there. */
+  async keepIn(folder: string, files: SavedFiles): Promise<void> {
+    const path = join(folder, FAILURES_FILE);
     let last = JSON.stringify({ instances: [], members: [] });
     const file = files.add(path, async () => {
       const failures = this.#own();

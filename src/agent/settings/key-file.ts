@@ -1,7 +1,7 @@
 import { writeAtomically } from '../../cluster/api/maps/atomic-file.ts';
-import { parseSource } from '../../cluster/seeds/sources.ts';
 import type { Cluster, ClusterOptions, HearsayError } from '../../index.ts';
 import type { AgentLog } from '../log.ts';
+import { lookUpSeeds } from '../seeds/first-members.ts';
 import type { SavedFiles } from '../system/saved-files.ts';
 import { historyPath, recordKeys, unseenKeys } from './key-history.ts';
 import type { AgentClusterOptions } from './options.ts';
@@ -30,15 +30,7 @@ export async function joinWithNewKeys(
     log.info({ file: keysFile }, 'the keys file counts; other keys of the settings are taken as retired');
     return undefined;
   }
-  const found = await Promise.all(
-    join.map(
-      (way) =>
-        parseSource(way)
-          ?.find()
-          .catch(() => []) ?? [],
-    ),
-  );
-  const seeds = [...options.seeds, ...found.flat()];
+  const seeds = [...options.seeds, ...(await lookUpSeeds(join))];
   try {
     const cluster = seeds.length > 0 ? await start({ ...options, keys, seeds, requireJoin: true }) : undefined;
     if (cluster && cluster.members().length > 1) return cluster;

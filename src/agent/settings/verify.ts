@@ -1,5 +1,3 @@
-import { accessSync, constants, existsSync, statSync } from 'node:fs';
-import { dirname, resolve } from 'node:path';
 import { NO_KEYS } from '../../cluster/input/keys-option.ts';
 import { resolveOptions } from '../../cluster/input/resolve-options.ts';
 import { invalidConfig } from '../../core/util/error-helpers.ts';
@@ -8,6 +6,7 @@ import { INSTANCES_MAX } from '../../features/registry/record.ts';
 import { chooseServer, readCertificate } from '../http/listen.ts';
 import type { Warn } from '../input/text.ts';
 import { CHECKS_MAX } from '../services/local-services.ts';
+import { verifyDataFolder } from '../system/data-folder.ts';
 import { clusterOptions, httpOptions, readKeys } from './options.ts';
 import { type ReadSettings, readSettings, type SettingsSources } from './read.ts';
 import type { Settings } from './table.ts';
@@ -27,7 +26,8 @@ export function verifiedSettings(sources: SettingsSources): ReadSettings {
     () => verifyCluster(values),
     () => verifyHttp(values, warn),
     () => verifyServices(values, warn),
-    () => verifyDataDir(values),
+    // `--dev` saves nothing.
+    () => sources.flags['dev'] === true || verifyDataFolder(values),
   ].flatMap((verify) => {
     try {
       verify();
@@ -73,17 +73,4 @@ function distinctIds(what: string, all: readonly { readonly id: string }[], max:
   }
   if (ids.size > max) throw invalidConfig(`${what}: an agent may have ${max}, got ${ids.size}`);
   return ids;
-}
-
-/** Checks that the data folder exists, or that the agent can create it. */
-function verifyDataDir({ dataDir }: Settings): void {
-  if (dataDir === undefined) return;
-  let path = resolve(dataDir);
-  while (!existsSync(path) && dirname(path) !== path) path = dirname(path);
-  try {
-    if (!statSync(path).isDirectory()) throw new Error(`${path} is no folder`);
-    if (path !== resolve(dataDir)) accessSync(path, constants.W_OK);
-  } catch (error) {
-    throw invalidConfig(`dataDir: ${(error as Error).message}`);
-  }
 }

@@ -1,77 +1,87 @@
-import { accessSync, constants, existsSync, mkdirSync } from 'node:fs';
+import { accessSync, constants, existsSync, mkdirSync, statSync } from 'node:fs';
 import { readFile, rm, writeFile } from 'node:fs/promises';
-import { homedir } from 'node:os';
-import { isAbsolute, join } from 'node:path';
+import { homedir, hostname } from 'node:os';
+import { dirname, isAbsolute, join, resolve } from 'node:path';
+import { portSuffix } from '../../cluster/input/advertise.ts';
+import { LOCAL_PORTS } from '../../cluster/input/resolve.ts';
 import { invalidConfig } from '../../core/util/error-helpers.ts';
-import type { AgentContext } from '../context.ts';
-import type { KeyListener } from '../settings/key-file.ts';
-import { historyPath, recordKeys, unseenKeys } from '../settings/key-history.ts';
+import type { AgentLog } from '../log.ts';
 import type { Settings } from '../settings/table.ts';
-import { answers, fileName, socketPath } from './places.ts';
+import { lockFolder, type Unlock } from './folder-lock.ts';
+import { answers, fileName } from './places.ts';
 
-/** The file in the folder that names the socket of the agent that used it last. */
+/** This file marks the folder of an agent whose name follows the free port. */
+const UNNAMED = 'unnamed';
+/** In a folder that release 0.9.0 has used last, this file names the socket of that agent, which takes no lock. */
 const OWNER = 'owner';
-/** The history of this name has the hashes of all keys that the data in a default folder has been used with. */
-const KEYS = 'cluster-keys';
-/** The files whose contents the agent passes on to its cluster. */
-const DATA = ['kv.snapshot', 'kv.recent', 'services.json'];
 
-type FolderSettings = Pick<Settings, 'dataDir' | 'name' | 'bind' | 'label' | 'verifyIncoming'>;
+type FolderSettings = Pick<Settings, 'dataDir' | 'name' | 'bind' | 'label'>;
 
-/**
- * Makes the folder for the state of the agent `name`, and returns it. An agent that is named after a random port has
- * none by default, because no later start could find it. Throws when the folder cannot be made or is another agent's.
- */
-export async function claimDataFolder(settings: FolderSettings, name: string): Promise<string | undefined> {
-  const given = givenFolder(settings);
-  if (given === undefined && settings.name === undefined && settings.bind?.endsWith(':0')) return undefined;
-  try {
-    const folder = given ?? defaultFolder(name, settings.label);
-    mkdirSync(folder, { recursive: true, mode: 0o700 });
-    if (given === undefined) accessSync(folder, constants.W_OK);
-    await claim(folder, socketPath(name));
-    return folder;
-  } catch (error) {
-    throw invalidConfig(`dataDir: ${(error as Error).message}. Give this agent a folder of its own: --data-dir FOLDER`);
-  }
+export interface DataFolder {
+  readonly path: string;
+  readonly isDefault: boolean;
+  readonly unlock: Unlock;
 }
 
+/** Resolves with the reason why a default folder's data must not enter the agent's cluster, if there is one. */
+export type Objection = (folder: string) => Promise<string | undefined>;
+
 /**
- * Ties a default folder to the cluster's keys, and returns the function that must get each change of them. Throws when
- * the folder has data from a cluster that shares no key with this one.
+ * Makes and locks the folder for the state of the agent `name`, if it has one. Throws when the folder cannot be made,
+ * is another agent's, or has the data of another cluster.
  */
-export async function tieToKeys(
+export async function claimDataFolder(
   settings: FolderSettings,
-  folder: string,
-  { cluster, files }: Pick<AgentContext, 'cluster' | 'files'>,
-): Promise<KeyListener | undefined> {
-  if (givenFolder(settings) !== undefined) return undefined;
-  const base = join(folder, KEYS);
-  const path = historyPath(base);
-  const first = await cluster.keys.list();
-  const keys = first.map(base64Of);
-  // Record "no key" as the key '', so that a cluster that is getting its first key still shares one with its past.
-  if (keys.length === 0 || settings.verifyIncoming === false) keys.push('');
-  if (unseenKeys(base, keys).length === keys.length) {
-    if (DATA.some((name) => existsSync(join(folder, name))))
-      throw invalidConfig(
-        `dataDir: the data in ${folder} is from a cluster with other keys. To start without it, give this agent another folder: --data-dir FOLDER. To bring it into this cluster, delete ${path}`,
-      );
-    await rm(path);
+  name: string,
+  objection: Objection,
+  log: AgentLog,
+): Promise<DataFolder | undefined> {
+  if (!hasFolder(settings)) return undefined;
+  const given = givenFolder(settings);
+  const isDefault = given === undefined;
+  const isUnnamed = isDefault && settings.name === undefined && settings.bind === undefined;
+  const paths = isUnnamed ? foldersOfUnnamed(name, settings.label) : [given ?? defaultFolder(name, settings.label)];
+  let refusal: string | undefined;
+  for (const path of paths) {
+    // Do not start empty beside data that the operator may expect.
+    if (refusal !== undefined && !existsSync(path)) break;
+    const unlock = await take(path, log);
+    if (!unlock) continue;
+    const reason = isDefault ? await objection(path) : undefined;
+    if (reason === undefined) {
+      // A full disk must not stop the start. The saved files report it.
+      if (isUnnamed) await writeFile(join(path, UNNAMED), '').catch(() => undefined);
+      await rm(join(path, OWNER)).catch(() => undefined);
+      return { path, isDefault, unlock };
+    }
+    refusal ??= reason;
+    await unlock();
   }
-  const file = files.add(path, () => recordKeys(base, keys, []));
-  const note: KeyListener = async (next) => {
-    keys.push(...next.map(base64Of).filter((key) => !keys.includes(key)));
-    file.changed();
-    await file.save();
-  };
-  await cluster.keys.onChange(note);
-  await note(await cluster.keys.list());
-  return note;
+  throw refusal === undefined ? unusable(`another agent uses ${paths[0]}`) : invalidConfig(`dataDir: ${refusal}`);
 }
 
-function base64Of(key: Uint8Array): string {
-  return Buffer.from(key).toString('base64');
+/** Throws when the agent could not make its folder, or could not write to a default one. */
+export function verifyDataFolder(settings: FolderSettings): void {
+  if (!hasFolder(settings)) return;
+  try {
+    const given = givenFolder(settings);
+    const folder = resolve(given ?? defaultFolder(settings.name ?? hostname(), settings.label));
+    let path = folder;
+    while (!existsSync(path) && dirname(path) !== path) path = dirname(path);
+    if (!statSync(path).isDirectory()) throw new Error(`${path} is no folder`);
+    if (path !== folder || given === undefined) accessSync(path, constants.W_OK);
+  } catch (error) {
+    throw unusable((error as Error).message);
+  }
+}
+
+function unusable(problem: string): Error {
+  return invalidConfig(`dataDir: ${problem}. Give this agent a folder of its own: --data-dir FOLDER`);
+}
+
+/** An agent that is named after a random port has none by default, because no later start could find it. */
+function hasFolder(settings: FolderSettings): boolean {
+  return givenFolder(settings) !== undefined || settings.name !== undefined || !settings.bind?.endsWith(':0');
 }
 
 function givenFolder({ dataDir }: FolderSettings): string | undefined {
@@ -86,11 +96,31 @@ function defaultFolder(name: string, label: string | undefined): string {
   return join(state, 'hearsay', `agent-${fileName(label ? `${name}@${label}` : name)}`);
 }
 
-async function claim(folder: string, socket: string): Promise<void> {
-  const file = join(folder, OWNER);
-  const last = await readFile(file, 'utf8').catch(() => '');
+/**
+ * The folders that an agent tries if its name follows the free port: those of such agents, in an order that does not
+ * depend on its port. Then comes the one of its present name, those of release 0.9.0 (the latest first), and new ones.
+ */
+function foldersOfUnnamed(name: string, label: string | undefined): string[] {
+  const own = defaultFolder(name, label);
+  const all = [...LOCAL_PORTS.map((port) => defaultFolder(hostname() + portSuffix(port), label)), own];
+  const having = (file: string): string[] => all.filter((path) => existsSync(join(path, file)));
+  const released = having(OWNER).sort((a, b) => statSync(b).mtimeMs - statSync(a).mtimeMs);
+  const fresh = [own, ...all].filter((path) => !existsSync(path));
+  return [...new Set([...having(UNNAMED), ...[own].filter(existsSync), ...released, ...fresh])];
+}
+
+/** Resolves with undefined when another agent uses the folder. */
+async function take(path: string, log: AgentLog): Promise<Unlock | undefined> {
+  try {
+    mkdirSync(path, { recursive: true, mode: 0o700 });
+  } catch (error) {
+    throw unusable((error as Error).message);
+  }
+  const owner = await readFile(join(path, OWNER), 'utf8').catch(() => '');
   // Only a path is tried, because connect() would take a number for a port.
-  if (isAbsolute(last) && (await answers(last))) throw new Error(`the agent at ${last} uses ${folder}`);
-  // A full disk must not stop the start. The saved files report it.
-  if (last !== socket) await writeFile(file, socket, { mode: 0o600 }).catch(() => undefined);
+  if (isAbsolute(owner) && (await answers(owner))) return undefined;
+  return lockFolder(path).catch((err: unknown) => {
+    log.warn({ err, folder: path }, 'the data folder cannot be locked, so nothing keeps a second agent out of it');
+    return async () => undefined;
+  });
 }

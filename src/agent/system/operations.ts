@@ -1,4 +1,3 @@
-import { join as joinPath } from 'node:path';
 import { parseSource, type Source } from '../../cluster/seeds/sources.ts';
 import { HearsayError } from '../../index.ts';
 import { healthRoutes } from '../api/health.ts';
@@ -48,7 +47,7 @@ export class Operations {
   /** Loads what the last run has saved. It must finish before any request is served. */
   async restore(settings: Settings, folder: string | undefined): Promise<void> {
     const { catalog, files } = this.#agent;
-    if (folder !== undefined) await catalog.earlier.keepIn(joinPath(folder, 'failures.json'), files);
+    if (folder !== undefined) await catalog.earlier.keepIn(folder, files);
     await this.#services.start(settings, folder);
   }
 

@@ -18,7 +18,7 @@ const SUFFIX = '.sock';
  * The prefix of an agent's named pipe on Windows. The agent also creates an empty file where its unix socket would be,
  * so that CLI commands can discover it.
  */
-const PIPE = '\\\\.\\pipe\\hearsay-';
+export const PIPE = '\\\\.\\pipe\\hearsay-';
 /** Longest path of a unix socket, bytes. The system cuts off a longer one. */
 const PATH_BYTES_MAX = process.platform === 'linux' ? 107 : 103;
 /**
@@ -66,7 +66,11 @@ export function fileName(name: string, bytesMax = Number.POSITIVE_INFINITY): str
  * file name.
  */
 export function checkSocketPath(socket: string): void {
-  if (Buffer.byteLength(socket) > PATH_BYTES_MAX) throw new Error(`${socket} has more than ${PATH_BYTES_MAX} bytes`);
+  if (!fitsSocket(socket)) throw new Error(`${socket} has more than ${PATH_BYTES_MAX} bytes`);
+}
+
+export function fitsSocket(path: string): boolean {
+  return Buffer.byteLength(path) <= PATH_BYTES_MAX;
 }
 
 /**

@@ -50,8 +50,12 @@ function isLocalSeed(seed: string): boolean {
 export function withName(settings: RuntimeSettings, self: Address): RuntimeSettings {
   if (settings.naming === 'given') return settings;
   const address = settings.naming === 'address' ? `-${formatIp(self.ip)}` : '';
-  const port = self.port === DEFAULT_PORT ? '' : `-${self.port}`;
-  return { ...settings, name: `${settings.name}${address}${port}` };
+  return { ...settings, name: `${settings.name}${address}${portSuffix(self.port)}` };
+}
+
+/** The end of a default name. */
+export function portSuffix(port: number): string {
+  return port === DEFAULT_PORT ? '' : `-${port}`;
 }
 
 /**
