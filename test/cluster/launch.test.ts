@@ -1,5 +1,5 @@
 // @module-tag long
-import { copyFileSync, mkdtempSync, writeFileSync } from 'node:fs';
+import { copyFileSync, mkdtempSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { Worker } from 'node:worker_threads';
@@ -10,6 +10,7 @@ import { resolveOptions } from '../../src/cluster/input/resolve-options.ts';
 import { noteStart } from '../../src/cluster/start/repeated-start.ts';
 import { loadNative } from '../../src/core/kernels/native.ts';
 import { workerOptions } from '../../src/core/util/node-options.ts';
+import { ANY_PORT, Machine } from '../cli/machine.ts';
 import { startNode } from '../helpers/clusters.ts';
 import { ROOT, readText } from '../helpers/files.ts';
 import { suiteFolder } from '../helpers/folders.ts';
@@ -95,10 +96,38 @@ it('a thread starts with what remains of all options that Node allows', async ()
   expect(refusals.filter((message) => message.includes('not allowed'))).toEqual([]);
 });
 
+const permission = process.allowedNodeEnvironmentFlags.has('--permission')
+  ? '--permission'
+  : '--experimental-permission';
+
+it("a snapshot and an agent's files are saved under the permission model", async () => {
+  const grants = ['fs-read=*', 'fs-write=*', 'worker', 'addons', 'net', 'child-process'].map((one) => `--allow-${one}`);
+  const flags = [
+    permission,
+    '--no-warnings',
+    ...grants.filter((flag) => process.allowedNodeEnvironmentFlags.has(flag)),
+  ];
+  const program = `import { Cluster } from 'hearsay';
+    const cluster = await Cluster.start({ bind: '127.0.0.1:0' });
+    cluster.map('a').set('key', 'value');
+    await cluster.map('a').snapshot(process.argv[1]);
+    await cluster.leave();`;
+  const file = join(scratch, 'permitted.snapshot');
+  expect(await run([...flags, '--input-type=module', '-e', program, file])).toBe('');
+  expect(readFileSync(file, 'utf8')).toContain('value');
+
+  const machine = new Machine();
+  onTestFinished(() => machine.end());
+  const args = ['agent', '--name', 'a', ...ANY_PORT, '--http', '0', '--log-format', 'text'];
+  const agent = machine.start(args, { NODE_OPTIONS: flags.join(' ') });
+  await agent.until(/dashboard: .*\n.*\n/);
+  await machine.run(['kv', 'put', 'key', 'value']);
+  await agent.stop();
+  expect(agent.output).not.toMatch(/^(warn|error) /m);
+  expect(readFileSync(join(machine.runtime, 'hearsay/agent-a/kv.snapshot'), 'utf8')).toContain('value');
+});
+
 it('an inline cluster that may start no thread sends a large message and leaves', async () => {
-  const permission = process.allowedNodeEnvironmentFlags.has('--permission')
-    ? '--permission'
-    : '--experimental-permission';
   const program = `
     import { randomBytes } from 'node:crypto';
     import { Cluster } from 'hearsay';

@@ -1,10 +1,14 @@
 import { randomUUID } from 'node:crypto';
-import { close, closeSync, fsync, open, rename, writev } from 'node:fs';
+import { close, closeSync, constants, fsync, open, rename, writev } from 'node:fs';
 import { type FileHandle, open as openHandle, readdir, rm, stat } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 
 /** A temporary file that was not changed for this time is left over from a crash, ms. */
 const LEFT_OVER_MS = 600_000;
+/** Node's permission model forbids fsync(). Under it, each write waits for the disk, and a rename is not flushed. */
+const MAY_SYNC = !('permission' in process);
+/** O_EXCL fails if the path exists, so it does not follow a symbolic link that somebody else has put there. */
+const FLAGS = constants.O_WRONLY | constants.O_CREAT | constants.O_EXCL | (MAY_SYNC ? 0 : constants.O_SYNC);
 
 /**
  * Writes a file completely or not at all, and resolves with its length. Only the file's owner may read it.
@@ -44,17 +48,16 @@ function call<T = void>(start: (done: (error: Error | null, result?: T) => void)
 async function replace(file: string, writes: Iterable<readonly Uint8Array[]>): Promise<number> {
   const temporary = `${file}.${randomUUID().replaceAll('-', '').slice(-16)}.tmp`;
   try {
-    // The flag 'wx' fails if the path exists, so it does not follow a symbolic link that somebody else has put there.
-    const fd = await call<number>((done) => open(temporary, 'wx', 0o600, done));
+    const fd = await call<number>((done) => open(temporary, FLAGS, 0o600, done));
     let length = 0;
     try {
       for (const chunks of writes) length += await writeAll(fd, chunks);
-      await call((done) => fsync(fd, done));
+      if (MAY_SYNC) await call((done) => fsync(fd, done));
     } finally {
       await call((done) => close(fd, done));
     }
     await call((done) => rename(temporary, file, done));
-    await syncDirectory(dirname(file));
+    if (MAY_SYNC) await syncDirectory(dirname(file));
     return length;
   } catch (error) {
     await rm(temporary, { force: true });
