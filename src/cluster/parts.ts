@@ -331,8 +331,9 @@ export class ClusterParts {
   withOwnStats(ofRuntime: Promise<ClusterStats>): Promise<ClusterStats> {
     const own = { links: this.calls.stats, shards: this.shards.stats, fetchLatency: this.registry?.fetchLatency };
     const [topics, warnings] = [this.pubSub?.subscriptions.stats, this.#warnings.stats(this.clock.now())];
-    const [notJson, jobs] = [this.pubSub?.subscriptions.notJson, this.workers.state?.stats];
-    return withOwnStats(ofRuntime, { ...own, topics, notJson, jobs, warnings, maps: this.maps?.usage });
+    const notJson = this.pubSub?.subscriptions.notJson;
+    const { stats: jobs, names: jobNames } = this.workers.state ?? {};
+    return withOwnStats(ofRuntime, { ...own, topics, notJson, jobs, jobNames, warnings, maps: this.maps?.usage });
   }
 
   async call<K extends RuntimeCommandName>(

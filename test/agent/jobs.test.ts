@@ -7,6 +7,7 @@ import { jobs } from '../../src/extensions/jobs/index.ts';
 import { metricsText } from '../../src/extensions/metrics/index.ts';
 import { REQUEST_BYTES_MAX } from '../../src/features/layers/messages/requests.ts';
 import { Simulation } from '../../src/lab/sim/index.ts';
+import { readText } from '../helpers/files.ts';
 
 const NAME = 'a"b\\\n';
 const idle = (name: string) => ({
@@ -26,6 +27,19 @@ function start(sim: Simulation) {
   const [agent, a, b] = names.map((name) => sim.cluster(name));
   return { agent, a, b, read: () => new Programs(agent, sim.node('n0').link.clock).read() };
 }
+
+test('each counter that an alert reads is 0 before the first call or job', async () => {
+  await using sim = new Simulation({ seed: 1 });
+  const { a, b } = start(sim);
+  for (let i = 0; i < 150; i++) jobs(a, `mail-${i}`);
+  a.shards('carts');
+  b.shards('carts', { gain: () => undefined, answer: () => '' });
+  const text = (await metricsText(a)) + (await metricsText(b));
+  const counters = new Set(readText('examples/monitoring/alerts.yml').match(/hearsay_\w+_total/g));
+  expect([...counters].filter((name) => !new RegExp(`^${name}\\{.*\\} 0$`, 'm').test(text))).toEqual([]);
+  expect(text.match(/^hearsay_jobs_failed_total/gm)).toHaveLength(100);
+  for (const code of ['ERR_SEND_QUEUE_FULL', 'ERR_MESSAGE_TOO_LARGE']) expect(text).toContain(`code="${code}"} 0`);
+});
 
 test('the agent sums the jobs of all members, and each member exports its own', async () => {
   await using sim = new Simulation({ seed: 1 });

@@ -60,6 +60,8 @@ export interface ClusterStats {
   readonly shards?: readonly ShardStats[];
   /** One entry for each name of jobs that this member has submitted to, or works on. Absent if there is none. */
   readonly jobs?: readonly JobStats[];
+  /** @internal The names of jobs whose metrics are 0 while `jobs` lacks them. */
+  readonly jobNames?: readonly string[];
   /**
    * One entry for each open map, including the maps that the registry and the shards use. Absent when no map is open.
    */
@@ -103,6 +105,7 @@ export async function withOwnStats(
       | 'links'
       | 'shards'
       | 'jobs'
+      | 'jobNames'
       | 'maps'
       | 'fetchLatency'
       | 'topics'

@@ -29,6 +29,7 @@ export function jobs<Job = unknown, Result = unknown>(cluster: Cluster, name: st
   nameArgument(name);
   if (!cluster.self.extended) throw new HearsayError('ERR_TOPIC_UNSUPPORTED', 'jobs: this node has `extensions` off');
   const member = hasEnded(cluster) ? undefined : MemberJobs.of(cluster);
+  member?.noteName(name);
   const endpoint = (): Endpoint => {
     if (!member || hasEnded(cluster)) throw stopped(name);
     return member.endpoint(name);

@@ -215,9 +215,11 @@ export function zoneMetrics(zones: readonly ZoneInfo[]): Metric[] {
 }
 
 /** The metrics of jobs. Each job is counted by one member, so sums over members are right. */
-function jobMetrics({ jobs = [] }: Pick<ClusterStats, 'jobs'>): Metric[] {
-  const byName = (field: Exclude<keyof (typeof jobs)[number], 'name'>, divisor = 1) =>
-    ['name', Object.fromEntries(jobs.map((stats) => [stats.name, stats[field] / divisor]))] as const;
+function jobMetrics({ jobs = [], jobNames = [] }: Pick<ClusterStats, 'jobs' | 'jobNames'>): Metric[] {
+  const byName = (field: Exclude<keyof (typeof jobs)[number], 'name'>, divisor = 1) => {
+    const values = Object.fromEntries(jobs.map((stats) => [stats.name, stats[field] / divisor]));
+    return ['name', { ...zerosFor(jobNames), ...values }] as const;
+  };
   return [
     gauge('hearsay_jobs_waiting', 'Jobs of this sender that wait for a slot.', byName('waiting')),
     gauge('hearsay_jobs_oldest_waiting_seconds', 'How long the oldest has waited.', byName('oldestWaitingMs', 1000)),

@@ -36,6 +36,7 @@ interface WorkerControl {
 /** The state of hearsay/jobs at one member. */
 interface JobsState {
   readonly stats: JobStats[] | undefined;
+  readonly names: string[];
   stop(): void;
 }
 
