@@ -1,6 +1,6 @@
 import { nanos } from '../lab/bench/format.ts';
 import type { CaseResult } from '../lab/bench/harness.ts';
-import { median } from '../lab/bench/quantile.ts';
+import { median, medianRoundOf } from '../lab/bench/quantile.ts';
 import { KILLED_SHARE, type LoadRound } from '../lab/loadtest/compare.ts';
 import { page, settingsSection } from '../lab/loadtest/page.ts';
 import { escapeHtml } from '../lab/loadtest/plot.ts';
@@ -18,6 +18,8 @@ interface Speedup {
   readonly basis: string;
 }
 
+/** A run whose backends differ ends with an error instead of a report. */
+export const PROOF = 'Passed: both backends produced the same bytes in every case.';
 const MEANING = 'Speedup is the time of TypeScript divided by that of the addon: at 1 they are equally fast.';
 
 function speedupOf(name: string, ratios: number[], basis: string): Speedup[] {
@@ -34,13 +36,13 @@ export function summarize(results: readonly CaseResult[], rounds: readonly LoadR
   const load = (what: string, figure: 'idleCpuMs' | 'failureCpuMs' | 'detectionMs'): Speedup[] => {
     const of = (name: string): number[] => rounds.flatMap((one) => (one.backend === name ? one[figure] : []));
     const [native, js] = [of('native'), of('js')];
-    const ms = (values: number[]): string => `${Math.round(median(values)).toLocaleString('en-US')} ms`;
+    const round = medianRoundOf(native, js);
     const ratios = native.map((value, i) => (js[i] as number) / value);
     return speedupOf(
       `${many(nodes, 'node')}, ${what}`,
       ratios,
-      `${many(ratios.length, 'round')}: TypeScript ${ms(js)}, addon ${ms(native)}`,
-    );
+      `${many(ratios.length, 'round')}: TypeScript ${nanos(round.js)} ms, addon ${nanos(round.native)} ms`,
+    ).map((row) => ({ ...row, median: round.js / round.native }));
   };
   return [
     ...kernels,
@@ -89,18 +91,19 @@ export function benchPage(report: BenchReport): string {
   const loadTest = `${many(nodes, 'node')}, encrypted, profile fast, ${many(load.length / 2, 'run')} per backend`;
   const body = `<h1>The addon beside TypeScript</h1>
 <p class="note">${escapeHtml(report.where)}.</p>
+${results.length > 0 ? `<p class="good">${PROOF}</p>` : ''}
 ${warnings.map((text) => `<p class="bad">Warning: ${escapeHtml(text)}.</p>`).join('')}
 <p>${MEANING} Bars begin at 1, on a logarithmic scale, and thin lines show the range.</p>
 ${chart(summary)}
-${suites.length > 0 ? '<h2>Each case</h2>\n<p class="note">Times are medians per operation.</p>' : ''}
+${suites.length > 0 ? '<h2>Each case</h2>\n<p class="note">Times are per operation, from the round with the median speedup.</p>' : ''}
 ${suites.map(({ name, rows }) => `<h3>${escapeHtml(name)}</h3>\n${chart(rows)}`).join('\n')}
 ${settingsSection(report, { kernels: results.length > 0 && kernels, 'load test': load.length > 0 && loadTest })}`;
   return page('hearsay bench', body, STYLE);
 }
 
-function rowOfCase({ name, ratio, timings: { js, native } }: CaseResult): Speedup[] {
-  if (!ratio || !js || !native) return [];
-  return [{ name, ...ratio, basis: `TypeScript ${nanos(js.medianNs)} ns, addon ${nanos(native.medianNs)} ns` }];
+function rowOfCase({ name, ratio, medianRound: round }: CaseResult): Speedup[] {
+  if (!ratio || !round) return [];
+  return [{ name, ...ratio, basis: `TypeScript ${nanos(round.js)} ns, addon ${nanos(round.native)} ns` }];
 }
 
 /** Returns a function that draws some of these rows. All charts have the same scale. */

@@ -4,12 +4,12 @@ import { Command, InvalidArgumentError } from 'commander';
 import { type Backend, chooseBackend } from '../core/kernels/backend.ts';
 import { errorMessage } from '../core/util/error-message.ts';
 import { nanos, showRatio } from '../lab/bench/format.ts';
-import { type CaseResult, measure, type Timing } from '../lab/bench/harness.ts';
+import { type CaseResult, measure } from '../lab/bench/harness.ts';
 import { busyWarning, machineTime } from '../lab/bench/other-load.ts';
 import { casesWith, SUITES } from '../lab/bench/suites.ts';
 import { type LoadRound, loadRound } from '../lab/loadtest/compare.ts';
 import { checkMemory } from '../lab/loadtest/run.ts';
-import { benchPage, summarize, summaryText } from './bench-summary.ts';
+import { benchPage, PROOF, summarize, summaryText } from './bench-summary.ts';
 import { containerLimits } from './container.ts';
 import { EXIT_FAILED, integer, outputFile } from './options.ts';
 import { writeReport } from './output/delivery.ts';
@@ -104,7 +104,7 @@ async function run(filter: string, flags: BenchFlags, command: Command): Promise
   const head = { ...provenanceOf(command, {}, where), filter, rounds: ROUNDS, roundMs, nodes, loadRounds };
   if (flags.json) printJson({ environment, ...head, reason: chosen.reason, results, load, summary, warnings });
   else if (hasNative && !printsReport(flags)) {
-    const proof = results.length > 0 ? 'Both backends produced the same bytes in every case.\n' : '';
+    const proof = results.length > 0 ? `${PROOF}\n` : '';
     process.stdout.write(`\n${summaryText(summary)}${proof}`);
   }
   for (const warning of warnings) warn(warning);
@@ -120,7 +120,6 @@ async function measureKernels(filter: string, backends: readonly Backend[], flag
     Math.max(...cases.map(({ test }) => test.name.length)) + `  ${cases.length}/${cases.length} `.length;
   const row = (name: string, native: string, js: string, ratio: string): string =>
     `${name.padEnd(nameWidth)}${hasNative ? native.padStart(NUMBER_WIDTH) : ''}${js.padStart(NUMBER_WIDTH)}${hasNative ? `  ${ratio}` : ''}`;
-  const time = (timing: Timing | undefined): string => (timing ? nanos(timing.medianNs) : '');
   if (showsCases && cases.length > 0) printLines(['Median ns per operation.']);
   const results: CaseResult[] = [];
   for (const [i, { id, suite, test }] of cases.entries()) {
@@ -133,8 +132,8 @@ async function measureKernels(filter: string, backends: readonly Backend[], flag
     await new Promise(setImmediate);
     const result = measure(suite, test, { roundMs: flags.roundMs, rounds: ROUNDS }, backends);
     results.push(result);
-    const { native, js } = result.timings;
-    if (showsCases) printLines([row(`  ${count} ${test.name}`, time(native), time(js), showRatio(result))]);
+    const { native = 0, js = 0 } = result.medianRound ?? { js: result.timings.js?.medianNs };
+    if (showsCases) printLines([row(`  ${count} ${test.name}`, nanos(native), nanos(js), showRatio(result))]);
   }
   return results;
 }

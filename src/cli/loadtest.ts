@@ -9,7 +9,13 @@ import { errorMessage } from '../core/util/error-message.ts';
 import { HearsayError } from '../core/util/errors.ts';
 import { parseDuration } from '../core/util/parse.ts';
 import { htmlReport } from '../lab/loadtest/html.ts';
-import { type BroadcastReport, type LoadTestReport, problemOf, type Quantiles } from '../lab/loadtest/report.ts';
+import {
+  type BroadcastReport,
+  type LoadTestReport,
+  PASSED,
+  problemOf,
+  type Quantiles,
+} from '../lab/loadtest/report.ts';
 import { checkMemory, estimateBytes, runLoadTest, scenarioOf } from '../lab/loadtest/run.ts';
 import { DECLARATIONS_MS, killing, SCENARIOS, type Scenario, withLoss } from '../lab/loadtest/scenarios.ts';
 import { simulateLoadTest } from '../lab/loadtest/simulated.ts';
@@ -206,8 +212,8 @@ async function runLoadTestCommand(options: LoadTestCommandOptions, command: Comm
   if (options.html !== undefined) writeReport(options.html, htmlReport(report, head));
   if (options.json !== undefined)
     writeReport(options.json, `${JSON.stringify({ command: 'loadtest', ...head, ...report }, undefined, 1)}\n`);
+  terminal.line(`  ${problem === undefined ? PASSED : red(problem)}`);
   if (problem === undefined) return 0;
-  terminal.line(`  ${red(problem)}`);
   if (terminal.isUnseen) process.stderr.write(`hearsay: ${problem}\n`);
   return EXIT_FAILED;
 }

@@ -25,7 +25,7 @@ test.runIf(benchBackends().length > 1)(
     const { code, output } = await machine.run(args, { HEARSAY_BACKEND: 'auto' });
     expect([code, output.match(/(?<=load test \d\/4: )\w+/g)]).toEqual([0, ['native', 'js', 'js', 'native']]);
     expect(output).toMatch(
-      /^10 nodes, 10 % fail: CPU +[\d.]+x +[\d.]+ to [\d.]+ +2 rounds: TypeScript [\d,]+ ms, addon [\d,]+ ms$/m,
+      /^10 nodes, 10 % fail: CPU +[\d.]+x +[\d.]+ to [\d.]+ +2 rounds: TypeScript [\d,.]+ ms, addon [\d,.]+ ms$/m,
     );
     expect(readFileSync(page, 'utf8').match(/<svg|NaN|undefined/g)).toEqual(['<svg', '<svg', '<svg']);
   },
@@ -33,11 +33,10 @@ test.runIf(benchBackends().length > 1)(
 );
 
 test('the summary keeps ratios near and below 1, and its page has the warning of a busy machine', () => {
-  const timings = { js: { medianNs: 340 }, native: { medianNs: 120 } };
   const results = [0.8, 1, 13].map((median) => ({
     suite: 'a',
     name: '<b>',
-    timings,
+    medianRound: { js: 340, native: 1.234 },
     ratio: { median, low: 0.5, high: 20 },
   }));
   const summary = summarize(results, [], 10);
@@ -46,7 +45,7 @@ test('the summary keeps ratios near and below 1, and its page has the warning of
   expect(quiet).toBeUndefined();
   const origin = { commandLine: "hearsay bench '<b>'", version: '1.0.0', backend: 'native', where: 'here' };
   const page = benchPage({ ...origin, rounds: 9, roundMs: 15, nodes: 10, results, load: [], warnings: [busy] });
-  expect(page).toMatch(/<h3>a<\/h3>.*>TypeScript 340 ns, addon 120 ns</s);
+  expect(page).toMatch(/Passed: .*<h3>a<\/h3>.*>TypeScript 340 ns, addon 1.23 ns</s);
   expect([page.includes('other processes take 60 %'), page.includes('<b>')]).toEqual([true, false]);
 });
 
@@ -56,7 +55,7 @@ test('without the addon, bench says why and measures TypeScript', async () => {
     0,
     expect.stringContaining('Only TypeScript is measured: asked for by HEARSAY_BACKEND'),
   ]);
-  expect(output).toMatch(/^packet-codec +TypeScript\n +1\/1 one ping, \d+ bytes +[\d,]+$/m);
+  expect(output).toMatch(/^packet-codec +TypeScript\n +1\/1 one ping, \d+ bytes +[\d,.]+$/m);
 });
 
 test('a filter that matches nothing names the suites', async () => {
@@ -75,4 +74,16 @@ test('the load test names its backend', async () => {
 test('the median of an even number of cases lies between the middle two', () => {
   const results = [1, 3.2, 3.7, 9].map((median) => ({ suite: 'codec', ratio: { median } }));
   expect(summarize(results, [], 10)[0].median).toBeCloseTo(3.45);
+});
+
+test('the two times beside a speedup have it as their quotient, although the load has changed between rounds', () => {
+  const rounds = [
+    [1, 12],
+    [10, 23],
+    [2, 46],
+  ].flatMap(([native, js]) => [
+    { backend: 'native', idleCpuMs: native },
+    { backend: 'js', idleCpuMs: js },
+  ]);
+  expect(summarize([], rounds, 10)[0]).toMatchObject({ median: 12, basis: '3 rounds: TypeScript 12 ms, addon 1 ms' });
 });

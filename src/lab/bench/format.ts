@@ -1,7 +1,8 @@
 import type { CaseResult } from './harness.ts';
 
+/** A time with at least three digits, so that the quotient of two is right. */
 export function nanos(value: number): string {
-  return Math.round(value).toLocaleString('en-US');
+  return value.toLocaleString('en-US', value < 100 ? { maximumSignificantDigits: 3 } : { maximumFractionDigits: 0 });
 }
 
 /** Formats the speed ratio. If its confidence interval contains 1, the text says "no difference" instead. */

@@ -8,7 +8,7 @@ import { Bench } from 'tinybench';
 import { type Backend, chooseBackend } from '../../core/kernels/backend.ts';
 import type { BackendName } from '../../core/kernels/contract.ts';
 import { hasNativeClass } from '../../core/kernels/native.ts';
-import { median, quantile } from './quantile.ts';
+import { medianRoundOf, quantile } from './quantile.ts';
 
 export interface Timed {
   /** Called before each run. Its time does not count. */
@@ -60,6 +60,8 @@ export interface CaseResult {
    * lies between them with 96 % confidence, whatever the distribution. Absent without C++.
    */
   readonly ratio?: { readonly median: number; readonly low: number; readonly high: number };
+  /** The times per operation of the round that has the median ratio, ns. Absent without C++. */
+  readonly medianRound?: Readonly<Record<BackendName, number>>;
   /** Hash of the output after the same runs. Equal for all implementations. */
   readonly hash: string;
 }
@@ -113,8 +115,8 @@ export function measure(
   const outer = ratios.length < 9 ? 0 : 1;
   const low = ratios[outer] as number;
   const high = ratios[ratios.length - 1 - outer] as number;
-  const ratio = { median: median(ratios), low, high };
-  return { ...result, ratio };
+  const medianRound = medianRoundOf(native, twin);
+  return { ...result, ratio: { median: medianRound.js / medianRound.native, low, high }, medianRound };
 }
 
 function commonHash(test: BenchCase, backends: readonly Backend[]): string {

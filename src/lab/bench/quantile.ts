@@ -10,3 +10,13 @@ export function median(values: readonly number[]): number {
   const at = (index: number): number => sorted[index] ?? Number.NaN;
   return (at((sorted.length - 1) >> 1) + at(sorted.length >> 1)) / 2;
 }
+
+/**
+ * The times of the round whose ratio is the median, by nearest rank. Reports show these beside that ratio, because the
+ * two backends' own medians may come from rounds with different loads, and then have another quotient.
+ */
+export function medianRoundOf(native: readonly number[], js: readonly number[]): { native: number; js: number } {
+  const ratios = native.map((value, i) => (js[i] as number) / value);
+  const round = ratios.indexOf(quantile(ratios, 0.5));
+  return { native: native[round] ?? Number.NaN, js: js[round] ?? Number.NaN };
+}

@@ -1,6 +1,6 @@
 import { page, settingsSection } from './page.ts';
 import { escapeHtml, NARROW_WIDTH, plot, WIDTH } from './plot.ts';
-import type { LoadTestReport, Quantiles } from './report.ts';
+import { type LoadTestReport, PASSED, type Quantiles } from './report.ts';
 
 /** What the command knows about a run, beside its report. */
 export interface RunHead {
@@ -20,7 +20,8 @@ export interface RunHead {
 /** A wide plot that shrinks to a phone has unreadable labels, so the page has each plot in two widths. */
 const STYLE = `
 svg text { fill: var(--faint); font-size: 12px; } .axis { stroke: var(--line); } .a { stroke: var(--a); fill: none; stroke-width: 2; } .b { stroke: var(--b); fill: none; stroke-width: 2; stroke-dasharray: 5 4; }
-.narrow { display: none; } @media (max-width: 640px) { .narrow { display: block; } .wide { display: none; } }`;
+.narrow { display: none; } @media (max-width: 640px) { .narrow { display: block; } .wide { display: none; }
+.times tr { display: grid; grid-template-columns: repeat(5, 1fr); } .times tr > :first-child { grid-column: 1 / -1; border: 0; } }`;
 
 /** A report as a single HTML file without external parts: tables, and plots as SVG. */
 export function htmlReport(report: LoadTestReport, head: RunHead): string {
@@ -31,12 +32,13 @@ export function htmlReport(report: LoadTestReport, head: RunHead): string {
   const title = `${count(nodes)} nodes${zones > 1 ? ` in ${zones} zones` : ''}, ${scenario}, profile ${profile}, ${keys ? 'encrypted, ' : ''}${backend === 'native' ? 'native' : 'TypeScript'} backend`;
   const body = `<h1>${escapeHtml(title)}</h1>
 <p class="note">${how}, seed ${report.seed}, ${seconds(report.measuredMs)} measured. ${escapeHtml(where)}</p>
-${problem === undefined ? '' : `<p class="bad">${escapeHtml(problem)}.</p>`}
+${problem === undefined ? `<p class="good">${PASSED}</p>` : `<p class="bad">Failed: ${escapeHtml(problem)}.</p>`}
 ${report.overload.length > 0 ? `<p class="bad">The machine could not keep up, so these figures are of the machine and not of the protocol: ${escapeHtml(report.overload.join('; '))}.</p>` : ''}
 ${latencies(report)}
 ${deliveries(report)}
 <h2>What every node saw</h2>
 ${inBothWidths(tracePlot, report)}
+${phases(report)}
 ${ending(report)}
 <h2>Cost</h2>
 <table><tr><td></td><th>mean</th><th>p99</th><th>most</th></tr>
@@ -49,7 +51,7 @@ ${differenceList(report)}`;
 }
 
 /** The settings that the heading does not name, or names only when they are on. */
-function settings({ start, durationMs }: LoadTestReport, head: RunHead): string {
+function settings({ start, durationMs, measuredMs }: LoadTestReport, head: RunHead): string {
   const tuning = Object.entries(head.tuning).map(([name, value]) => `${name}=${value}`);
   return settingsSection(head, {
     encryption: head.keys ? 'on' : 'off',
@@ -58,9 +60,16 @@ function settings({ start, durationMs }: LoadTestReport, head: RunHead): string 
     start,
     rehearsal: head.rehearsal ? 'allowed' : 'off',
     'time to settle': seconds(head.settleMs),
-    'requested duration': seconds(durationMs),
+    'requested duration': `${seconds(durationMs)}${measuredMs < durationMs ? `; the scenario was over after ${seconds(measuredMs)}` : ''}`,
     'limit of p99': head.maxP99 !== undefined && `${count(head.maxP99)} ms`,
   });
+}
+
+/** Says which part of the plot was measured. */
+function phases({ trace, measuredFromMs, measuredMs }: LoadTestReport): string {
+  const beforeMs = measuredFromMs - (trace[0]?.[0] ?? measuredFromMs);
+  if (beforeMs <= 0) return '';
+  return `<p class="note">In the first ${seconds(beforeMs)} of the plot, the nodes meet and settle. The ${seconds(measuredMs)} after that were measured.</p>`;
 }
 
 function inBothWidths(draw: (report: LoadTestReport, width: number) => string, report: LoadTestReport): string {
@@ -123,7 +132,7 @@ function quantileTable(head: string, times: Readonly<Record<string, Quantiles | 
   const cells = ({ p50, p90, p99, p999, max }: Quantiles): string =>
     [p50, p90, p99, p999, max].map((ms) => `<td>${count(ms)}</td>`).join('');
   const rows = Object.entries(times).flatMap(([what, one]) => (one ? `<tr><td>${what}</td>${cells(one)}</tr>` : []));
-  return `<table><tr><th>${head}</th><th>p50</th><th>p90</th><th>p99</th><th>p99.9</th><th>longest</th></tr>
+  return `<table class="times"><tr><th>${head}</th><th>p50</th><th>p90</th><th>p99</th><th>p99.9</th><th>longest</th></tr>
 ${rows.join('\n')}</table>`;
 }
 

@@ -7,7 +7,7 @@ const STYLE = `
 body { font: 15px/1.5 system-ui, sans-serif; color: var(--ink); background: var(--paper); max-width: 820px; margin: 2rem auto; padding: 0 1rem; overflow-wrap: break-word; }
 h1 { font-size: 1.4rem; line-height: 1.3; } h2 { font-size: 1.15rem; margin-top: 2rem; } h3 { font-size: 1rem; margin: 1.6rem 0 .2rem; }
 table { border-collapse: collapse; width: 100%; margin-bottom: 1rem; } td, th { text-align: right; padding: .25rem 0 .25rem .6rem; border-bottom: 1px solid var(--line); font-variant-numeric: tabular-nums; }
-td:first-child, th:first-child { text-align: left; padding-left: 0; } .note { color: var(--faint); } .bad { color: var(--b); font-weight: 600; }
+td:first-child, th:first-child { text-align: left; padding-left: 0; } .note { color: var(--faint); } .bad { color: var(--b); font-weight: 600; } .good { color: var(--a); font-weight: 600; }
 .settings td + td { overflow-wrap: anywhere; } pre { white-space: pre-wrap; border: 1px solid var(--line); border-radius: 4px; padding: .5rem .7rem; font-size: 13px; }
 svg { width: 100%; height: auto; }
 @media (max-width: 640px) { table { font-size: 13px; } }`;

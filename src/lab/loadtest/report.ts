@@ -66,6 +66,8 @@ export interface LoadTestReport {
   readonly cpuKernel: number;
   readonly rssBytes: number;
   readonly measuredMs: number;
+  /** When the measured part began, on the clock of `trace`, ms. */
+  readonly measuredFromMs: number;
   /**
    * Reasons why the figures show the limits of the machine and not of the protocol. Empty when there are
    * none.
@@ -122,6 +124,7 @@ export type Facts = Pick<
   | 'cpuKernel'
   | 'rssBytes'
   | 'measuredMs'
+  | 'measuredFromMs'
 > & { readonly broadcastsSent: number };
 
 /** Resources that the process has used since `before`. */
@@ -204,6 +207,9 @@ function broadcastsOf(samples: readonly Sample[], sent: number, live: number): B
     known: quantilesOf(joined(samples, ({ broadcasts }) => broadcasts?.reports)),
   };
 }
+
+/** What a run without a problem has shown. */
+export const PASSED = 'Passed: no live node was declared dead, nothing is missing, and all see the same members.';
 
 /** Describes in a sentence what went wrong; undefined when nothing did. */
 export function problemOf(report: LoadTestReport, p99MsMax = Number.POSITIVE_INFINITY): string | undefined {

@@ -225,6 +225,7 @@ class LoadFleet implements Stage {
       broadcastsSent: this.#broadcasts,
       verdictsExpected: this.#killedNodes.expected,
       trace: this.#trace,
+      measuredFromMs: Math.round(measuredFromMs - this.#originMs),
       ...processFacts(this.#cpu, measuredMs),
     });
     return { ...report, differences: differencesOf(report, this.#rehearses, Boolean(this.#options.zones)) };

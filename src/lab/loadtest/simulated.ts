@@ -114,6 +114,7 @@ class SimulatedFleet implements Stage {
       broadcastsSent: this.#broadcastsSent,
       verdictsExpected: this.#killedNodes.expected,
       trace: this.#trace,
+      measuredFromMs: fromMs,
       ...processFacts(began, measuredMs),
     });
   }

@@ -15,10 +15,13 @@ test.each([
   onTestFinished(() => Promise.all([machine.end(), browser.close()]));
   const file = machine.write('report.html', '');
   await machine.run([command, ...flags.split(' '), '--html', file], { HEARSAY_BACKEND: 'auto' });
-  for (const width of [390, 1100]) {
+  for (const width of [320, 390, 1024]) {
     const scheme = width === 390 ? 'dark' : 'light';
     const { page, complaints } = await openPage(browser, pathToFileURL(file).href, { width, scheme });
     await page.screenshot({ path: `out/interop/dashboard/${command}-${width}.png`, fullPage: true });
+    expect(await page.locator('.good, .bad').first().textContent()).toMatch(
+      command === 'bench' ? /^Passed: / : /^Failed: /,
+    );
     expect(await page.locator('pre').textContent()).toContain(`hearsay ${command} `);
     expect(await page.evaluate(() => document.documentElement.scrollWidth)).toBe(width);
     const heights = await page
