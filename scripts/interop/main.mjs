@@ -55,7 +55,13 @@ const SUITES = {
   uws: { prepare: () => ({ UWS: installUws() }) },
   prometheus: { prepare: () => ({ PROMETHEUS: findPrometheus() }) },
   deploy: { prepare: () => ({ KUBERNETES: prepareContainers() }) },
-  dashboard: { prepare: () => ({ CHROMIUM: findProgram('chromium'), UWS: attempt('uws', installUws) ?? '' }) },
+  dashboard: {
+    prepare: () => ({
+      CHROMIUM: findProgram('chromium'),
+      NGINX: unpackServer('nginx'),
+      UWS: attempt('uws', installUws) ?? '',
+    }),
+  },
   dns: {
     prepare: () => ({
       DNS: [findProgram('dig', 'bind9-dnsutils'), findProgram('dnsmasq', 'dnsmasq-base'), findProgram('unbound')].join(

@@ -97,6 +97,7 @@ export class Agent implements AgentContext {
     this.services = new LocalServices(cluster, log, systemClock(true));
     this.kv = new KvStore(cluster);
     this.files = new SavedFiles(log);
+    cluster.admin.unsavedFiles = () => this.files.problems.length;
     this.log = log;
     this.version = version;
     this.#settings = new LiveSettings(settings, readAgain, log);

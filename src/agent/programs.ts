@@ -1,6 +1,8 @@
 import type { Clock } from '../core/util/clock.ts';
 import { hashOf } from '../core/util/rendezvous.ts';
 import type { Cluster, ProgramReport, ShardActivity, TopicStats } from '../index.ts';
+import { problemsIn } from './program-problems.ts';
+import type { ProgramProblem } from './view/messages.ts';
 import type { JobSummary, ProgramSummary, ProgramsSummary, TopicSummary } from './view/program-words.ts';
 
 /** Maximum number of members that one survey asks. */
@@ -19,6 +21,7 @@ export class Programs {
   #survey: Promise<ProgramsSummary> | undefined;
   #dueMs = 0;
   #activity = { byName: new Map<string, ShardActivity[]>(), atMs: 0 };
+  #problems: readonly ProgramProblem[] = [];
 
   constructor(cluster: Cluster, clock: Clock) {
     this.#cluster = cluster;
@@ -28,6 +31,11 @@ export class Programs {
   read(): Promise<ProgramsSummary> {
     if (!this.#survey || this.#clock.now() >= this.#dueMs) this.#survey = this.#ask();
     return this.#survey;
+  }
+
+  /** The problems that the latest survey has found, if that is recent. */
+  get problems(): readonly ProgramProblem[] {
+    return this.#clock.now() - this.#activity.atMs < STALE_MS ? this.#problems : [];
   }
 
   /** Adds the calls and actors of the latest survey, if that is recent, to the status of a set of shards. */
@@ -55,6 +63,7 @@ export class Programs {
     const atMs = this.#clock.now();
     this.#dueMs = atMs + REUSE_MS + REUSE_PER_MEMBER_MS * asked.length;
     const all = [...reports.values()];
+    this.#problems = problemsIn(reports);
     this.#activity = {
       byName: grouped(
         all.flatMap(({ shards }) => shards),

@@ -1,5 +1,6 @@
 // What an agent and Prometheus learn of the members' jobs.
 import { expect, test, vi } from 'vitest';
+import { problemsIn } from '../../src/agent/program-problems.ts';
 import { Programs } from '../../src/agent/programs.ts';
 import { jobCoverageOf } from '../../src/agent/view/program-words.ts';
 import { isProgramReport, programReportOf } from '../../src/cluster/api/operations/program-report.ts';
@@ -8,6 +9,7 @@ import { metricsText } from '../../src/extensions/metrics/index.ts';
 import { REQUEST_BYTES_MAX } from '../../src/features/layers/messages/requests.ts';
 import { Simulation } from '../../src/lab/sim/index.ts';
 import { readText } from '../helpers/files.ts';
+import { LONG } from '../helpers/long.ts';
 
 const NAME = 'a"b\\\n';
 const idle = (name: string) => ({
@@ -39,6 +41,26 @@ test('each counter that an alert reads is 0 before the first call or job', async
   expect([...counters].filter((name) => !new RegExp(`^${name}\\{.*\\} 0$`, 'm').test(text))).toEqual([]);
   expect(text.match(/^hearsay_jobs_failed_total/gm)).toHaveLength(100);
   for (const code of ['ERR_SEND_QUEUE_FULL', 'ERR_MESSAGE_TOO_LARGE']) expect(text).toContain(`code="${code}"} 0`);
+});
+
+test("the agent names what the shipped alerts would find in the members' reports, while it lasts", LONG, async () => {
+  await using sim = new Simulation({ seed: 1 });
+  const { agent, a, b } = start(sim);
+  const programs = new Programs(agent, sim.node('n0').link.clock);
+  const problems = () => programs.read().then(() => programs.problems.map(({ text }) => text));
+  jobs(b, 'slow').work(() => new Promise(() => {}));
+  jobs(b, 'mail').work((i) => (i < 2 ? Promise.reject(new Error('no')) : i));
+  for (const i of [1, 2]) void jobs(a, 'slow').submit(i);
+  await Promise.allSettled(Array.from({ length: 20 }, (_, i) => jobs(a, 'mail').submit(i)));
+  const flags = b.map('flags', { limits: { records: 20 } });
+  for (let i = 0; i < 19; i++) flags.set(`${i}`, '');
+  b.admin.unsavedFiles = () => 1;
+  expect(await problems()).toEqual(['n2 cannot save its state', 'mail fails 10 % of its jobs', 'flags is 95 % full']);
+  b.admin.unsavedFiles = () => 0;
+  await sim.runAsync(301_000);
+  expect(programs.problems).toEqual([]);
+  expect(await problems()).toEqual(['slow has a job that has waited for 5 min', 'flags is 95 % full']);
+  expect(problemsIn(new Map([['n1', { health: 3 }]]))).toMatchObject([{ text: 'n1 pauses or loses packets' }]);
 });
 
 test('the agent sums the jobs of all members, and each member exports its own', async () => {

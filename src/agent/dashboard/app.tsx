@@ -1,14 +1,15 @@
-import { useSignal } from '@preact/signals';
 import { render } from 'preact';
 import { Headline } from './headline.tsx';
 import { isDark, toggleScheme } from './scheme.ts';
-import { useToken, wantsToken } from './state/agent.ts';
+import { wantsToken } from './state/agent.ts';
 import { follow, isLive, isStale, trouble } from './state/live.ts';
 import { type Picture, picture } from './state/picture.ts';
 import { formatRoute, VIEWS, type View } from './state/route.ts';
 import { go, route } from './state/shell.ts';
+import { TokenForm } from './token-form.tsx';
 import { EventsView, toggleHold } from './views/events.tsx';
 import { FailuresView } from './views/failures.tsx';
+import { JobsView } from './views/jobs.tsx';
 import { MapsView } from './views/maps.tsx';
 import { MembersView } from './views/members.tsx';
 import { NetworkView } from './views/network.tsx';
@@ -21,7 +22,7 @@ import { TrafficView } from './views/traffic.tsx';
 function App() {
   const known = picture.value;
   return (
-    <div class={isStale.value && known ? 'is-stale' : undefined}>
+    <div class={isStale.value && known && !wantsToken.value ? 'is-stale' : undefined}>
       <button type="button" class="skip" onClick={() => document.getElementById('view')?.focus()}>
         Skip to the view
       </button>
@@ -29,7 +30,7 @@ function App() {
       <main>
         <Headline />
         <div id="view" class="view" tabIndex={-1}>
-          {wantsToken.value ? <TokenForm onDone={restart} /> : known ? <Shown picture={known} /> : <Loading />}
+          {wantsToken.value ? <TokenForm onDone={restart} /> : known ? SHOW[route.value.view](known) : <Loading />}
         </div>
       </main>
     </div>
@@ -48,12 +49,7 @@ function Top({ known }: { readonly known: Picture | undefined }) {
       </div>
       <nav aria-label="Views">
         {VIEWS.map((name) => (
-          <a
-            key={name}
-            href={formatRoute({ view: name, item: '' })}
-            aria-current={name === view ? 'page' : undefined}
-            ref={name === view ? showInNav : null}
-          >
+          <a key={name} href={formatRoute({ view: name, item: '' })} aria-current={name === view ? 'page' : undefined}>
             {name}
           </a>
         ))}
@@ -83,23 +79,12 @@ function Top({ known }: { readonly known: Picture | undefined }) {
   );
 }
 
-/** Scrolls the navigation bar to a link. On a phone that bar scrolls sideways. */
-function showInNav(link: HTMLAnchorElement | null): void {
-  const nav = link?.parentElement;
-  if (link && nav) nav.scrollLeft = link.offsetLeft - nav.offsetLeft - (nav.clientWidth - link.clientWidth) / 2;
-}
-
-function Shown({ picture: known }: { readonly picture: Picture }) {
-  const { view } = route.value;
-  if (known.members.count === 1 && view === 'members') return <Alone picture={known} />;
-  return SHOW[view](known);
-}
-
 const SHOW: Readonly<Record<View, (known: Picture) => preact.JSX.Element>> = {
   members: (known) => <MembersView picture={known} />,
   failures: (known) => <FailuresView picture={known} />,
   spread: (known) => <SpreadView picture={known} />,
   services: (known) => <ServicesView picture={known} />,
+  jobs: () => <JobsView />,
   data: (known) => <MapsView picture={known} />,
   network: (known) => <NetworkView picture={known} />,
   traffic: (known) => <TrafficView picture={known} />,
@@ -128,7 +113,7 @@ function onKey(event: KeyboardEvent): void {
     return;
   }
   const { view, item } = route.value;
-  const next = VIEWS[[...'1234567890'].indexOf(key)];
+  const next = VIEWS[[...'1234567890-'].indexOf(key)];
   if (next) {
     go(next);
     scrollTo(0, 0);
@@ -184,52 +169,5 @@ function Loading() {
       <h2>Reading the list of members …</h2>
       <p class="soft">This takes less than a second.</p>
     </div>
-  );
-}
-
-/** Shown when the agent knows no other member. */
-function Alone({ picture: { agent } }: { readonly picture: Picture }) {
-  return (
-    <div class="blank">
-      <h2>Start another member and tell it where this one is</h2>
-      <p>
-        <code>hearsay agent --join {agent.address}</code>
-      </p>
-      <p class="soft">It appears here as soon as it has joined.</p>
-    </div>
-  );
-}
-
-/** Asks for the token that the agent wants. It is kept until the window is closed. */
-function TokenForm({ onDone }: { onDone(): void }) {
-  const token = useSignal('');
-  return (
-    <form
-      class="blank"
-      onSubmit={(event) => {
-        event.preventDefault();
-        if (useToken(token.value)) onDone();
-      }}
-    >
-      <h2>The agent asks for a token</h2>
-      <p>{wantsToken.value}</p>
-      <p>
-        <label>
-          Token{' '}
-          <input
-            class="search"
-            type="password"
-            autocomplete="off"
-            value={token.value}
-            onInput={({ currentTarget }) => {
-              token.value = currentTarget.value;
-            }}
-          />
-        </label>{' '}
-        <button type="submit" class="link">
-          Use it
-        </button>
-      </p>
-    </form>
   );
 }

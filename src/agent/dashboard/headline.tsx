@@ -5,9 +5,9 @@ import { wantsToken } from './state/agent.ts';
 import { headline } from './state/health.ts';
 import { isStale, silentMs, trouble } from './state/live.ts';
 import type { Counts } from './state/members.ts';
-import { type Minute, type Picture, picture } from './state/picture.ts';
+import { type Picture, picture } from './state/picture.ts';
 import { only } from './state/shell.ts';
-import { clock, num } from './text.ts';
+import { clock, HOUR, num } from './text.ts';
 
 /**
  * The cluster size from which the headline has a summary of the last hour. A smaller cluster has room to show each
@@ -28,7 +28,8 @@ const HIGH = 20;
 const DEEP = 24;
 
 /** A bar chart of the last hour, with one bar per minute. Joins point upwards; failures and leaves point downwards. */
-function Pulse({ minutes }: { readonly minutes: readonly Minute[] }) {
+function Pulse({ known }: { readonly known: Picture }) {
+  const { startedAt } = known.agent;
   const height = (count: number): number => Math.min(HIGH, count * 4);
   const bar = (minute: number, y: number, high: number, colour: string) =>
     high > 0 && <rect x={minute * STEP} y={y} width="4" height={high} fill={`var(--${colour})`} />;
@@ -41,7 +42,7 @@ function Pulse({ minutes }: { readonly minutes: readonly Minute[] }) {
         aria-label="Members that joined, failed and left in each minute of the last hour"
       >
         <path d="M0 24.5H336" stroke="var(--line)" />
-        {minutes.map(({ joined, failed, left }, i) => (
+        {known.lastHour().map(({ joined, failed, left }, i) => (
           <>
             {bar(i, 23 - height(joined), height(joined), 'alive-ink')}
             {bar(i, 26, height(failed), 'failed')}
@@ -49,6 +50,7 @@ function Pulse({ minutes }: { readonly minutes: readonly Minute[] }) {
           </>
         ))}
         <text y="64">1 h ago</text>
+        {known.at - startedAt < HOUR && <text y="12">known since {clock(startedAt)}</text>}
         <text x="168" y="64" text-anchor="middle">
           joined ↑&#8195;failed, left ↓
         </text>
@@ -99,7 +101,7 @@ export function Headline() {
           {known && counts && !isStale.value && known.members.count > 1 && <CountList known={known} counts={counts} />}
         </div>
       </div>
-      {known && known.members.count > PULSE_FROM && <Pulse minutes={known.lastHour()} />}
+      {known && known.members.count > PULSE_FROM && <Pulse known={known} />}
     </section>
   );
 }

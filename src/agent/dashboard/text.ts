@@ -1,5 +1,7 @@
 /** How the page writes numbers, times and lists. */
 
+export const HOUR = 3_600_000;
+
 const whole = new Intl.NumberFormat('en-US', { maximumFractionDigits: 0 });
 
 /** Formats a whole number with thousands separators: `9,981`. */
@@ -35,6 +37,11 @@ export function age(ms: number): string {
 /** The time of day in the user's time zone: `07:40:50`. */
 export function clock(at: number): string {
   return new Date(at).toTimeString().slice(0, 8);
+}
+
+/** A time of day with its age: `07:40:50, 3 min ago`. */
+export function moment(at: number, now: number): string {
+  return `${clock(at)}, ${age(now - at)} ago`;
 }
 
 const UNITS = ['B', 'KB', 'MB', 'GB'];

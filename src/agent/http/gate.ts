@@ -1,5 +1,6 @@
 import { createHash, timingSafeEqual } from 'node:crypto';
 import { isLoopback, parseIp } from '../../core/util/address.ts';
+import { NO_TOKENS } from '../view/messages.ts';
 import { HttpError, type HttpRequest, type Route } from './port.ts';
 
 /** The access rules. All authorization logic is in this file. */
@@ -143,7 +144,7 @@ export class HttpGate {
   #whereTokensAre(): string {
     return this.#tokens.length > 0
       ? `${SEND_TOKEN} The agent reads its tokens from the file of --http-tokens.`
-      : 'This agent has none: write one into a file, and start the agent with --http-tokens FILE.';
+      : NO_TOKENS;
   }
 
   /** Compares in constant time. */

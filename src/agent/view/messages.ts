@@ -9,6 +9,9 @@
  * `Authorization: Bearer TOKEN`. A WebSocket sends it among its protocols: `['hearsay', 'token.' + base64url(TOKEN)]`.
  */
 
+/** The 401 of an agent without tokens contains this. */
+export const NO_TOKENS = 'This agent has none: write one into a file, and start the agent with --http-tokens FILE.';
+
 /**
  * The state of a member as one letter. `a` is alive, `s` suspected, `f` failed and `l` left. `b` is alive with a
  * blocked application. `-` marks the empty row of a member that was forgotten.
@@ -107,8 +110,18 @@ export interface Summary {
    * 16. `arePast` is present when all shards work again, and only lost state remains. Undefined when there is none.
    */
   readonly shardProblems?: { readonly count: number; readonly texts: readonly string[]; readonly arePast?: true };
+  /** The problems in the members' reports: their number, and the first 16. Undefined when there is none. */
+  readonly programProblems?: { readonly count: number; readonly first: readonly ProgramProblem[] };
   /** Undefined until the current members have been asked. They are asked only while a viewer is connected. */
   readonly agreement?: Agreement;
+}
+
+/** Jobs that wait or fail, a map that is nearly full, or a member that is unhealthy or cannot save its files. */
+export interface ProgramProblem {
+  readonly kind: 'jobs' | 'map' | 'member';
+  /** The name of the jobs, the map or the member. */
+  readonly name: string;
+  readonly text: string;
 }
 
 export interface Agreement {
@@ -198,6 +211,8 @@ export interface MemberDetails {
   readonly address: string;
   readonly state: StateLetter;
   readonly since: number;
+  /** For a failed member: whether its crash was seen, or it fell silent. */
+  readonly failure?: 'crashed' | 'silent';
   readonly incarnation: number;
   readonly tags: Readonly<Record<string, string>>;
   readonly version: string;

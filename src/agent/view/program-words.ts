@@ -34,6 +34,11 @@ export interface ProgramSummary {
   }[];
 }
 
+/** The answer of /v1/hearsay/programs/:name. */
+export interface MemberProgram extends Omit<ProgramSummary, 'name'> {
+  readonly jobs?: readonly JobSummary[];
+}
+
 /** The answer of /v1/hearsay/programs. */
 export interface ProgramsSummary {
   /** The number of living members. */
@@ -56,6 +61,16 @@ export const NO_REPORT = 'no report: it is busy, or runs other software';
 
 export function rateText(perSecond: number): string {
   return perSecond.toFixed(perSecond > 0 && perSecond < 10 ? 1 : 0);
+}
+
+/** Describes one member's part in each name of jobs, for example `['mail', 'jobs: 3 running in 4 slots']`. */
+export function jobsOfMember(jobs: readonly JobSummary[]): [name: string, text: string][] {
+  return jobs.map(({ name, running, slots, waiting, finished, failed }) => {
+    const asWorker = slots > 0 ? [`${running} running in ${slots} ${slots === 1 ? 'slot' : 'slots'}`] : [];
+    const isSender = slots === 0 || waiting + finished + failed > 0;
+    const asSender = isSender ? [`${waiting} waiting, ${finished} finished, ${failed} failed`] : [];
+    return [name, `jobs: ${[...asWorker, ...asSender].join('; ')}`];
+  });
 }
 
 /** Says that the figures lack some members; undefined when they do not. */

@@ -140,6 +140,7 @@ export class View implements Channel {
     // Ask now, so that the first viewer sees at once whether all members agree on the member list.
     void this.#inquiries.look();
     void this.#agent.shards.refresh();
+    void this.#agent.programs.read().then(() => this.#agent.programs.problems.length > 0 && this.#scheduleUpdate());
     this.#schedule(this.#events.length > 0 ? 0 : HEARTBEAT_MS);
   }
 
@@ -176,7 +177,7 @@ export class View implements Channel {
   /** What the view knows of a member. */
   details(member: Member): Omit<MemberDetails, 'services' | 'suspicion'> {
     this.#refresh();
-    const { name, address, incarnation } = member;
+    const { name, address, incarnation, failure } = member;
     const id = this.#columns.idOf(name);
     const { state = 'a', since = 0, trip = -1, version = 0 } = this.#columns.get(id) ?? {};
     return {
@@ -185,6 +186,7 @@ export class View implements Channel {
       address,
       state,
       since,
+      ...(failure && { failure }),
       incarnation,
       tags: saidTags(member),
       version: this.#columns.dictionaries.versions[version] ?? '',
@@ -278,7 +280,7 @@ export class View implements Channel {
     if (this.#viewers.size > 0) {
       void this.#inquiries.look();
       void this.#agent.shards.refresh();
-      if (this.#agent.shards.all.length > 0) void this.#agent.programs.read();
+      void this.#agent.programs.read();
     }
     const update: Omit<Change, 'run' | 'number' | 'at'> = {
       ...members,
@@ -332,6 +334,7 @@ export class View implements Channel {
     const { down, degraded } = health;
     const shards = this.#agent.shards.all.map((status) => this.#agent.programs.withActivity(status));
     const problems = shards.flatMap(problemsOf);
+    const found = this.#agent.programs.problems;
     const past = shards.every((one) => currentProblemsOf(one).length === 0) && ({ arePast: true } as const);
     return {
       alive: columns.count('a') + blocked,
@@ -347,6 +350,7 @@ export class View implements Channel {
       ...(problems.length > 0 && {
         shardProblems: { count: problems.length, texts: problems.slice(0, NAMED_MAX), ...past },
       }),
+      ...(found.length > 0 && { programProblems: { count: found.length, first: found.slice(0, NAMED_MAX) } }),
       ...this.#describeAgreement(),
     };
   }

@@ -1,6 +1,7 @@
 import { Buffer } from 'node:buffer';
 import { errorMessage } from '../../core/util/error-message.ts';
 import { toJson } from '../../core/util/json-text.ts';
+import { RateCounter } from '../../core/util/rate-counter.ts';
 import { WatchedSignals } from '../../core/util/watched-signals.ts';
 import type { JobStats } from '../../index.ts';
 import type { SubmitSettings } from './arguments.ts';
@@ -20,6 +21,8 @@ export const JOB_HOOK_BYTES = 1536;
 export const NO_WORKER_MS = 10_000;
 /** This many attempts may end in a shutdown without counting. The job itself may be what makes its workers shut down. */
 export const UNCOUNTED_ATTEMPTS = 20;
+/** Recent jobs are those of up to two such periods, ms. The alert for failing jobs looks back as far. */
+const RECENT_MS = 150_000;
 
 /** Keeps the jobs that this member has submitted until they settle. */
 export class Sender implements SenderPort {
@@ -32,6 +35,8 @@ export class Sender implements SenderPort {
   wasUsed = true;
   readonly #signals = new WatchedSignals<Job>((job, signal) => this.#abort(job, signal));
   readonly #counters = { finished: 0, failed: 0, repeated: 0 };
+  readonly #recentFinished = new RateCounter(RECENT_MS);
+  readonly #recentFailed = new RateCounter(RECENT_MS);
   /** The calls that are inside interceptors, which may wait before their jobs enter the queue. */
   #intercepted = 0;
   #bytes = 0;
@@ -57,7 +62,8 @@ export class Sender implements SenderPort {
   get stats(): Omit<JobStats, 'name' | 'running' | 'slots'> {
     const nowMs = this.channel.timers.clock.now();
     const oldestMs = Math.min(this.queue.first?.submittedMs ?? nowMs, this.soloQueue.first?.submittedMs ?? nowMs);
-    return { waiting: this.waiting, oldestWaitingMs: Math.round(nowMs - oldestMs), ...this.#counters };
+    const recent = { recentFinished: this.#recentFinished.count(nowMs), recentFailed: this.#recentFailed.count(nowMs) };
+    return { waiting: this.waiting, oldestWaitingMs: Math.round(nowMs - oldestMs), ...this.#counters, ...recent };
   }
 
   /** Throws when the job is refused. */
@@ -79,12 +85,14 @@ export class Sender implements SenderPort {
   resolve(job: Job, result: unknown): void {
     if (!this.#settle(job)) return;
     this.#counters.finished++;
+    this.#recentFinished.add(this.channel.timers.clock.now());
     job.resolve(result);
   }
 
   reject(job: Job, error: Error): void {
     if (!this.#settle(job)) return;
     this.#counters.failed++;
+    this.#recentFailed.add(this.channel.timers.clock.now());
     job.reject(error);
   }
 

@@ -217,7 +217,7 @@ export function zoneMetrics(zones: readonly ZoneInfo[]): Metric[] {
 /** The metrics of jobs. Each job is counted by one member, so sums over members are right. */
 function jobMetrics({ jobs = [], jobNames = [] }: Pick<ClusterStats, 'jobs' | 'jobNames'>): Metric[] {
   const byName = (field: Exclude<keyof (typeof jobs)[number], 'name'>, divisor = 1) => {
-    const values = Object.fromEntries(jobs.map((stats) => [stats.name, stats[field] / divisor]));
+    const values = Object.fromEntries(jobs.map((stats) => [stats.name, (stats[field] ?? 0) / divisor]));
     return ['name', { ...zerosFor(jobNames), ...values }] as const;
   };
   return [

@@ -36,6 +36,7 @@ export async function openPage(browser: Browser, url: string, look: Look = {}): 
     reducedMotion: isStill ? 'reduce' : 'no-preference',
     hasTouch: isPhone,
     deviceScaleFactor: sharpness,
+    ignoreHTTPSErrors: true,
   });
   page.setDefaultTimeout(SLOW_BROWSER.timeout / 2);
   const complaints: string[] = [];

@@ -199,6 +199,14 @@ describe('the headline', () => {
     ],
     ['1 of 2 members has failed.', { ...counts, alive: 1, failed: 1 }, undefined, 0],
     ['12 members do not answer. The others agree.', { ...counts, suspected: 12 }, agreement, 0],
+    ['web has a failing instance.', counts, agreement, 0, { degradedServices: { count: 1, names: ['web'] } }],
+    [
+      '11 of 1,011 members have failed. The others agree. a is 95 % full, and there are 2 more problems.',
+      { ...counts, failed: 11 },
+      agreement,
+      0,
+      { programProblems: { count: 3, first: [{ kind: 'map', name: 'a', text: 'a is 95 % full' }] } },
+    ],
     ['Last heard 12 s ago.', { ...counts, failed: 900 }, agreement, 12_300],
   ])('%s', (text, ...given) => {
     expect(say(...given)).toBe(text);

@@ -139,6 +139,7 @@ export function contextOf(cluster: StubCluster): AgentContext {
     cluster,
     catalog,
     shards,
+    programs: { problems: [], read: async () => undefined },
     version: '1.2.3',
     startedAt: 0,
     settings: {},

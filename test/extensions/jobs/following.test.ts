@@ -147,12 +147,16 @@ test('stats() counts each job at its sender, and at its worker while it runs', a
   const calls = [...upTo(5).map((i) => submit('s', i, 3000)), queue('s').submit(null)];
   await untilRuns(2);
   await sim.runAsync(1000);
-  expect(await statsOf('s')).toEqual([{ ...none, waiting: 4, oldestWaitingMs: expect.closeTo(1100, -2.4) }]);
+  expect(await statsOf('s')).toEqual([
+    { ...none, waiting: 4, oldestWaitingMs: expect.closeTo(1100, -2.4), recentFinished: 0, recentFailed: 0 },
+  ]);
   expect(await statsOf('a')).toEqual([{ ...none, running: 2, slots: 2 }]);
   work('b', 3);
   sim.crash('a', { closeSockets: true });
   await outcomes(calls);
-  expect(await statsOf('s')).toEqual([{ ...none, finished: 5, failed: 1, repeated: 2 }]);
+  expect(await statsOf('s')).toEqual([
+    { ...none, finished: 5, failed: 1, repeated: 2, recentFinished: 5, recentFailed: 1 },
+  ]);
   expect(await statsOf('b')).toEqual([{ ...none, slots: 3 }]);
 });
 

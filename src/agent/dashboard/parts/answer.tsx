@@ -17,7 +17,7 @@ export interface Answer<T> {
 
 /**
  * Fetches a path from the agent. It fetches again after `everyMs` while the page is visible (0 = never), and whenever
- * `cause` changes.
+ * `cause` changes. The path '' fetches nothing.
  */
 export function useAnswer<T>(path: string, everyMs: (value: T) => number, cause?: unknown): Answer<T> {
   const state = useSignal<{ path: string; value?: T; trouble: string }>({ path, trouble: '' });
@@ -41,7 +41,7 @@ export function useAnswer<T>(path: string, everyMs: (value: T) => number, cause?
       }
       if (!isOver && waitMs > 0) timer = setTimeout(next, waitMs);
     };
-    void next();
+    if (path) void next();
     return () => {
       isOver = true;
       clearTimeout(timer);

@@ -28,10 +28,27 @@ export function Table({ class: className, columns, children }: TableProps) {
 /** The cell that names a row's member, and leads to it. */
 export function MemberCell({ name }: { readonly name: string }) {
   return (
-    <td class="name">
+    <td class="name whole">
       <a class="link" href={formatRoute({ view: 'members', item: name })}>
         <b>{name}</b>
       </a>
+    </td>
+  );
+}
+
+/** A number. On a phone, where the table has no headings, its `unit` follows it. */
+export function Figure({
+  text,
+  unit,
+  isBad,
+}: {
+  readonly text: string;
+  readonly unit: string;
+  readonly isBad?: boolean;
+}) {
+  return (
+    <td class={isBad ? 'num bad' : 'num'} data-unit={` ${unit}`}>
+      {text}
     </td>
   );
 }

@@ -1,7 +1,14 @@
-import type { LiveEvent, LiveEventKind, StateLetter, Suspicion } from '../../view/messages.ts';
+import type {
+  AgentInfo,
+  LiveEvent,
+  LiveEventKind,
+  MemberDetails,
+  StateLetter,
+  Suspicion,
+} from '../../view/messages.ts';
 import type { Members } from '../state/members.ts';
 import type { Picture } from '../state/picture.ts';
-import { age, many, short, span } from '../text.ts';
+import { age, many, moment, short, span } from '../text.ts';
 
 export const STATE_WORDS: Readonly<Record<StateLetter, string>> = {
   a: 'alive',
@@ -118,6 +125,28 @@ export function probers({ steps }: Suspicion): readonly string[] {
  */
 export function reporter(suspicion: Suspicion): string | undefined {
   return probers(suspicion).length === 0 ? suspicion.steps.at(-1)?.by || undefined : undefined;
+}
+
+/** The time of a suspicion's last step. */
+export function endOf({ startedAt, steps }: Suspicion): number {
+  return startedAt + (steps.at(-1)?.afterMs ?? 0);
+}
+
+/** When a suspicion has begun or the member was declared dead, and why. */
+export function accountOf(suspicion: Suspicion, now: number): string {
+  const [what, at] =
+    suspicion.outcome === 'failed' ? ['Declared dead', endOf(suspicion)] : ['Suspected', suspicion.startedAt];
+  return `${what} at ${moment(at, now)}. ${because(suspicion, now)}`;
+}
+
+/** Explains a failure of which the agent has no suspicion any more, or never had one. */
+export function accountWithoutTimeline({ since, failure }: MemberDetails, agent: AgentInfo, now: number): string {
+  const how = failure ? ` ${failure === 'crashed' ? 'Its process had crashed.' : 'It had stopped answering.'}` : '';
+  const why =
+    since < agent.startedAt
+      ? `That was before ${agent.name} started, so there is no timeline.`
+      : 'Its timeline is no longer kept.';
+  return `Declared dead at ${moment(since, now)}.${how} ${why}`;
 }
 
 /** The answer to "why was it declared dead?", in one sentence or two. */

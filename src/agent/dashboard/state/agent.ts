@@ -1,5 +1,5 @@
 import { signal } from '@preact/signals';
-import type { Change, Snapshot } from '../../view/messages.ts';
+import { type Change, NO_TOKENS, type Snapshot } from '../../view/messages.ts';
 import type { Source } from './follow.ts';
 
 const SAVED = 'hearsay-token';
@@ -9,7 +9,7 @@ const SAVED = 'hearsay-token';
  */
 const PROTOCOL = 'hearsay';
 
-/** The agent's message when it asks for a token; '' when it does not. */
+/** Why the page asks for a token; '' when it does not. */
 export const wantsToken = signal('');
 
 /** An error response, with the agent's message. */
@@ -25,7 +25,7 @@ export class AgentRefusal extends Error {
 /** Stores the token until the window is closed. Returns false for text that a browser cannot send in a header. */
 export function useToken(token: string): boolean {
   const [odd] = /[^ -~\xa0-\xff]/u.exec(token) ?? [];
-  if (odd === undefined) sessionStorage.setItem(SAVED, token.trim());
+  if (odd === undefined) sessionStorage.setItem(SAVED, token.trim().replace(/^Bearer +/i, ''));
   wantsToken.value = odd === undefined ? '' : `A token cannot contain the character ${odd}. Enter it again.`;
   return odd === undefined;
 }
@@ -41,8 +41,15 @@ export async function ask<T>(path: string, init: RequestInit = {}): Promise<T> {
   if (response.ok) return (await response.json()) as T;
   const words = (await response.text()).trim().slice(0, 400) || `It answered ${response.status}.`;
   // Ask for a token only if the rejected one is still the saved one. The user may have entered a new one meanwhile.
-  if (response.status === 401 && token === sessionStorage.getItem(SAVED)) wantsToken.value ||= words;
+  if (response.status === 401 && token === sessionStorage.getItem(SAVED))
+    wantsToken.value ||= whyToken(words, token !== null);
   throw new AgentRefusal(response.status, words);
+}
+
+/** The agent's own message is written for a program's author. */
+function whyToken(refusal: string, wasSent: boolean): string {
+  if (refusal.includes(NO_TOKENS)) return refusal;
+  return wasSent ? 'This token is not valid, or no longer. Enter another.' : 'Enter one to see the cluster.';
 }
 
 export const source: Source = {

@@ -17,7 +17,10 @@ const NAMED_MAX = 3;
 
 /** What the headline is derived from. */
 export interface Health
-  extends Pick<Summary, 'agreement' | 'isJoining' | 'lostZones' | 'downServices' | 'shardProblems'> {
+  extends Pick<
+    Summary,
+    'agreement' | 'isJoining' | 'lostZones' | 'downServices' | 'degradedServices' | 'shardProblems' | 'programProblems'
+  > {
   readonly counts: Counts;
   /** How long nothing was heard from the agent. */
   readonly silentMs: number;
@@ -36,6 +39,15 @@ interface Condition {
 
 const total = ({ alive, suspected, failed }: Counts): number => alive + suspected + failed;
 
+function servicesHave({ count, names }: NonNullable<Health['downServices']>): string {
+  return `${count > 2 ? many(count, 'service') : names.join(' and ')} ${count === 1 ? 'has' : 'have'}`;
+}
+
+function programSentence({ count, first }: NonNullable<Health['programProblems']>): string {
+  const [one, other] = first.map(({ text }) => text);
+  return count === 1 ? `${one}.` : `${one}, and ${count === 2 ? other : `there are ${num(count - 1)} more problems`}.`;
+}
+
 function shardSentence({ count, texts, arePast }: NonNullable<Health['shardProblems']>): string {
   if (count <= 2) return `${texts.join(', and ')}.`;
   return arePast ? `${num(count)} sets of shards have lost state.` : `Shards have ${num(count)} problems.`;
@@ -45,9 +57,7 @@ function shardSentence({ count, texts, arePast }: NonNullable<Health['shardProbl
 const CONDITIONS: readonly Condition[] = [
   {
     tone: 'bad',
-    test: ({ downServices: down }) =>
-      down &&
-      `${down.count > 2 ? many(down.count, 'service') : down.names.join(' and ')} ${down.count === 1 ? 'has' : 'have'} no passing instance.`,
+    test: ({ downServices: down }) => down && `${servicesHave(down)} no passing instance.`,
   },
   { tone: 'bad', test: ({ shardProblems: problems }) => problems && !problems.arePast && shardSentence(problems) },
   { tone: 'warn', test: ({ leftAgent }) => leftAgent && `${leftAgent} has left the cluster.` },
@@ -69,6 +79,8 @@ const CONDITIONS: readonly Condition[] = [
     hasOthers: true,
     test: ({ lostZones }) => lostZones && `Nobody here reaches ${lostZones.join(', ')}.`,
   },
+  { tone: 'warn', test: ({ programProblems: problems }) => problems && programSentence(problems) },
+  { tone: 'warn', test: ({ degradedServices: some }) => some && `${servicesHave(some)} a failing instance.` },
   {
     tone: 'warn',
     test: ({ shardProblems: problems }) => problems?.arePast && `Shards work again, but ${shardSentence(problems)}`,
@@ -84,8 +96,11 @@ export function headline(health: Health): readonly Phrase[] {
   const isKnown = differ || (agreement !== undefined && 2 * agreement.answered > agreement.asked);
   const holding = CONDITIONS.filter(({ test }) => test(health)).slice(0, NAMED_MAX);
   const phrases = holding.map(({ tone, test }, i) => ({ tone, text: `${i > 0 ? ' ' : ''}${test(health)}` }));
-  if (holding[0]?.hasOthers && isKnown && counts.alive >= 2)
-    return [...phrases, { text: differ ? ' Not all others agree.' : ' The others agree.' }];
+  if (holding[0]?.hasOthers && isKnown && counts.alive >= 2) {
+    const others = { text: differ ? ' Not all others agree.' : ' The others agree.' };
+    const at = holding.findLastIndex(({ hasOthers }) => hasOthers) + 1;
+    return [...phrases.slice(0, at), others, ...phrases.slice(at)];
+  }
   if (holding.length > 0) return differ ? [...phrases, { text: ' Not everybody agrees.', tone: 'warn' }] : phrases;
   if (health.isJoining) return [{ text: 'This agent is still looking for its cluster.', tone: 'warn' }];
   if (isAlone) return [{ text: 'This member is alone.' }];

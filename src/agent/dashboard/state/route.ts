@@ -3,6 +3,7 @@ export const VIEWS = [
   'failures',
   'spread',
   'services',
+  'jobs',
   'data',
   'network',
   'traffic',

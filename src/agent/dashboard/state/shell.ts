@@ -16,5 +16,5 @@ export function go(view: View, item = ''): void {
 
 /** The state filter. Only members in this state are highlighted; if it is undefined, all members are. */
 export const only = signal<StateLetter | undefined>(undefined);
-/** What was typed into the search field: a part of a name or a zone. */
+/** What was typed into the search field: a part of a name, an address, a zone or a tag. */
 export const search = signal('');

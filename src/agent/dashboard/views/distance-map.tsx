@@ -3,7 +3,7 @@ import type { Network } from '../../view/messages.ts';
 import { useSpace } from '../field/space.ts';
 import { palette } from '../scheme.ts';
 import type { Picture } from '../state/picture.ts';
-import { num } from '../text.ts';
+import { num, shortened } from '../text.ts';
 import { placeLabels } from './label-places.ts';
 
 const SIDE = 40;
@@ -161,8 +161,11 @@ function drawNames(
 ): void {
   const named = places.id.length <= NAMED_MAX ? places.id : [];
   const dots = named.map((id, i) => ({ id, x: map.x[i] ?? 0, y: map.y[i] ?? 0, width: DOT_SIZE, height: DOT_SIZE }));
-  const label = (text: string, font: string, at: { readonly x: number; readonly y: number }, down: number) => {
+  const label = (name: string, font: string, at: { readonly x: number; readonly y: number }, down: number) => {
     context.font = font;
+    let text = name;
+    for (let letters = name.length; letters > 3 && context.measureText(text).width + 6 > map.width; letters--)
+      text = shortened(name, letters);
     return {
       text,
       font,

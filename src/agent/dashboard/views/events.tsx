@@ -5,10 +5,11 @@ import { Line } from '../parts/lines.tsx';
 import { Picks } from '../parts/picks.tsx';
 import { Search } from '../parts/search.tsx';
 import { describeEvent } from '../parts/words.ts';
+import { now } from '../state/live.ts';
 import type { Picture } from '../state/picture.ts';
 import { formatRoute } from '../state/route.ts';
 import { go, search } from '../state/shell.ts';
-import { clock } from '../text.ts';
+import { clock, moment } from '../text.ts';
 
 const KINDS = {
   all: 'Cluster',
@@ -59,12 +60,16 @@ export function EventsView({ picture }: { readonly picture: Picture }) {
               kind.value = next;
             }}
           />
-          <Search />
+          <Search label="Find a member or a zone" />
           <button type="button" class="push link" onClick={() => toggleHold(picture)}>
             {held === undefined ? 'Pause' : `Continue${fresh > 0 ? ` (${fresh} new)` : ''}`}
           </button>
         </div>
-        {shown.length === 0 && <p class="soft">No such event yet.</p>}
+        {shown.length === 0 && (
+          <p class="soft">
+            No such event is known. {picture.agent.name} started at {moment(picture.agent.startedAt, now.value)}.
+          </p>
+        )}
         <ul class="stream">
           {shown
             .slice(-SHOWN)

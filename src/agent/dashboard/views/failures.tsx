@@ -4,16 +4,16 @@ import type { Suspicion } from '../../view/messages.ts';
 import { useSpace } from '../field/space.ts';
 import { Part, useAnswer } from '../parts/answer.tsx';
 import { Glyph } from '../parts/glyph.tsx';
+import { Line } from '../parts/lines.tsx';
 import { Opened } from '../parts/opened.tsx';
 import { together } from '../parts/together.ts';
 import { nameGroup } from '../parts/words.ts';
 import { now } from '../state/live.ts';
 import { keyOf, type Picture } from '../state/picture.ts';
 import { go, route } from '../state/shell.ts';
-import { many } from '../text.ts';
+import { age, clock, HOUR, many } from '../text.ts';
 import { Timeline } from './timeline.tsx';
 
-const HOUR = 3_600_000;
 const ROWS_MAX = 24;
 
 /** The timeline that was shown first. It stays selected when other members fail while the user reads it. */
@@ -59,16 +59,18 @@ function Timelines({ picture, old }: { readonly picture: Picture; readonly old: 
   useEffect(() => {
     if (open) first.value = keyOf(open);
   });
+  const { name: agent, startedAt } = picture.agent;
+  const period = now.value - startedAt < HOUR ? `since ${agent} started at ${clock(startedAt)}` : 'in the last hour';
   const box = useRef<HTMLDivElement>(null);
   const width = useSpace(box)?.width;
   return (
     <div class="why">
       <div>
         <div class="bar">
-          <h2>Suspicions in the last hour</h2>
+          <h2 class="name">Suspicions {period}</h2>
         </div>
         {groups.length === 0 ? (
-          <p class="soft">Nobody was suspected in the last hour.</p>
+          <p class="soft">Nobody was suspected in that time.</p>
         ) : (
           <>
             <div class="hour soft small" aria-hidden="true">
@@ -86,14 +88,46 @@ function Timelines({ picture, old }: { readonly picture: Picture; readonly old: 
             {groups.length > ROWS_MAX && <p class="small soft">And {many(groups.length - ROWS_MAX, 'older row')}.</p>}
           </>
         )}
+        <Earlier picture={picture} all={all} />
       </div>
       <div ref={box}>
         {open && width && <Timeline picture={picture} timeline={open} all={all} width={width} />}
         {item && !open && (
-          <Opened item={item}>No suspicion of {item.replace(/ \d{13}\S*$/, '')} in the last hour</Opened>
+          <Opened item={item}>
+            No suspicion of {item.replace(/ \d{13}\S*$/, '')} {period}
+          </Opened>
         )}
       </div>
     </div>
+  );
+}
+
+/** The failed members that the list of suspicions lacks. */
+function Earlier({ picture: { members }, all }: { readonly picture: Picture; readonly all: readonly Suspicion[] }) {
+  const listed = new Set(all.map(({ id }) => id));
+  const since = (id: number): number => members.since[id] ?? 0;
+  const ids = members.in('f').filter((id) => !listed.has(id));
+  if (ids.length === 0) return null;
+  return (
+    <section class="entries">
+      <h2>Failed earlier</h2>
+      <ul class="look">
+        {ids
+          .sort((a, b) => since(b) - since(a))
+          .slice(0, ROWS_MAX)
+          .map((id) => (
+            <Line
+              key={id}
+              shape="failed"
+              end={`${age(now.value - since(id))} ago`}
+              onClick={() => go('members', members.names[id])}
+            >
+              {members.names[id]}
+            </Line>
+          ))}
+      </ul>
+      {ids.length > ROWS_MAX && <p class="small soft">And {many(ids.length - ROWS_MAX, 'more member')}.</p>}
+    </section>
   );
 }
 

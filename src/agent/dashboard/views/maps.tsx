@@ -109,7 +109,7 @@ function Maps({ maps, others, fetch }: MapsProps) {
   const open = maps.find(({ name }) => name === route.value.item) ?? usual;
   return (
     <>
-      <Table class="stack" columns={{ Map: '', Keys: 'num', Size: 'num', 'Last change': 'num wide', Copies: '' }}>
+      <Table class="stack" columns={{ Map: '', Keys: 'num', Size: 'num', 'Last change': 'num', Copies: '' }}>
         {rows.map(({ name, map }) => (
           <tr key={name} aria-selected={name === open?.name}>
             <td class="name">
@@ -128,7 +128,7 @@ function Maps({ maps, others, fetch }: MapsProps) {
               {map && num(map.keys)}
             </td>
             <td class="num">{map && size(map.bytes)}</td>
-            <td class="num wide">
+            <td class="num" data-lead={map && 'last change '}>
               {map && (map.lastChangeAt > 0 ? `${age(now.value - map.lastChangeAt)} ago` : 'not known')}
             </td>
             <td class="whole">
@@ -201,14 +201,14 @@ function Entries({ map }: { readonly map: MapSummary }) {
         <p class="soft">{prefix.value ? 'No key has this prefix.' : 'The map is empty.'}</p>
       )}
       {entries.value.length > 0 && (
-        <Table class="stack values" columns={{ Key: '', Value: '', 'Written by': 'wide', Age: 'num' }}>
+        <Table class="stack values" columns={{ Key: '', Value: '', 'Written by': '', Age: 'num' }}>
           {entries.value.map((entry) => (
             <tr key={entry.key}>
               <td class="name">{entry.key}</td>
               <td class="whole">
                 <Value map={map.name} entry={entry} />
               </td>
-              <td class="wide name">
+              <td class="name" data-lead="by ">
                 <a class="link" href={formatRoute({ view: 'members', item: entry.by })}>
                   {entry.by}
                 </a>

@@ -157,7 +157,7 @@ function Rows({ picture, isWanted, width }: TableProps & { readonly width: numbe
   const space = (count: number) => !isFew && count > 0 && <tr style={{ height: `${count * height}px` }} />;
   if (all.length === 0) return <p class="soft">No member matches.</p>;
   return (
-    <table class={isFew ? 'few' : 'rows'} aria-rowcount={all.length + 1} style={{ '--row': `${height}px` }}>
+    <table class={isFew ? 'few stack' : 'rows'} aria-rowcount={all.length + 1} style={{ '--row': `${height}px` }}>
       <thead>
         <tr>
           <th>Member</th>
@@ -204,7 +204,7 @@ function Row({ picture, id, index, isFew, isMixed }: RowProps) {
   const length = timelineSpan(agent.startedAt, now.value);
   return (
     <tr aria-rowindex={index}>
-      <td>
+      <td class="whole">
         <a class="link" data-state={state} href={formatRoute({ view: 'members', item: name })}>
           {name}
         </a>

@@ -1,6 +1,7 @@
 import { signal } from '@preact/signals';
+import { useMemo } from 'preact/hooks';
 import type { MemberDetails, Suspicion } from '../../view/messages.ts';
-import type { ProgramSummary } from '../../view/program-words.ts';
+import { jobsOfMember, type MemberProgram } from '../../view/program-words.ts';
 import { holdingsOf, type ShardsSummary } from '../../view/shard-words.ts';
 import {
   type Shaded,
@@ -11,12 +12,13 @@ import {
   usualTrips,
 } from '../field/colourings.ts';
 import { Field } from '../field/field.tsx';
+import { Account } from '../parts/account.tsx';
 import { Part, useAnswer } from '../parts/answer.tsx';
 import { Glyph, SHAPE_OF } from '../parts/glyph.tsx';
 import { Opened } from '../parts/opened.tsx';
 import { Picks } from '../parts/picks.tsx';
 import { Search } from '../parts/search.tsx';
-import { because, describeEvent, describeMember, describeState } from '../parts/words.ts';
+import { accountOf, accountWithoutTimeline, describeEvent, describeMember, describeState } from '../parts/words.ts';
 import { palette } from '../scheme.ts';
 import { now } from '../state/live.ts';
 import type { Members } from '../state/members.ts';
@@ -42,6 +44,8 @@ const SHADES: Readonly<Record<Exclude<Colour, 'table'>, (members: Members) => Sh
   application: shadeApplications,
 };
 
+const SEARCH_LABEL = 'Name, address, zone or tag';
+
 /** The colouring that the user has chosen last; the table shows the same members. */
 const colour = signal<Colour>('state');
 
@@ -60,7 +64,7 @@ function MemberFacts({ picture, id }: { readonly picture: Picture; readonly id: 
   // Fetch the details again when the member's state changes.
   const details = useAnswer<MemberDetails>(`member/${encodeURIComponent(name)}`, () => 10_000, state);
   const shards = useAnswer<readonly ShardsSummary[]>('shards', () => 10_000, state);
-  const program = useAnswer<ProgramSummary | null>(`programs/${encodeURIComponent(name)}`, () => 10_000, state).value;
+  const program = useAnswer<MemberProgram | null>(`programs/${encodeURIComponent(name)}`, () => 10_000, state).value;
   const tripMs = members.trips[id];
   const suspicion = picture.suspicions.get(id) ?? details.value?.suspicion;
   return (
@@ -79,12 +83,20 @@ function MemberFacts({ picture, id }: { readonly picture: Picture; readonly id: 
       {suspicion && (
         <section>
           <h2>{OUTCOME_TEXTS[suspicion.outcome]}</h2>
-          <p>{because(suspicion, now.value)}</p>
+          <Account suspicion={suspicion} isLatest>
+            {(account) => <p>{accountOf(account, now.value)}</p>}
+          </Account>
           <p>
             <button type="button" class="link" onClick={() => go('failures', keyOf(suspicion))}>
               See the timeline
             </button>
           </p>
+        </section>
+      )}
+      {!suspicion && details.value?.state === 'f' && (
+        <section>
+          <h2>{OUTCOME_TEXTS.failed}</h2>
+          <p>{accountWithoutTimeline(details.value, picture.agent, now.value)}</p>
         </section>
       )}
       <section>
@@ -120,7 +132,7 @@ function MemberFacts({ picture, id }: { readonly picture: Picture; readonly id: 
                   </dd>
                 </>
               ))}
-              {holdingsOf(shards.value ?? [], name).map(([of, text]) => (
+              {[...holdingsOf(shards.value ?? [], name), ...jobsOfMember(program?.jobs ?? [])].map(([of, text]) => (
                 <>
                   <dt>{of}</dt>
                   <dd>{text}</dd>
@@ -159,21 +171,23 @@ export function MembersView({ picture }: { readonly picture: Picture }) {
   const { members } = picture;
   const isFew = members.count <= FEW;
   const chosen = members.names.indexOf(route.value.item);
+  const isWanted = useWanted(members);
   return (
     <div class="cols">
       <div>
         {isFew ? (
           <div class="bar">
-            <Search />
+            <Search label={SEARCH_LABEL} />
           </div>
         ) : (
           <Bar members={members} />
         )}
         {isFew || colour.value === 'table' ? (
-          <MemberTable picture={picture} isWanted={wanted(members)} />
+          <MemberTable picture={picture} isWanted={isWanted} />
         ) : (
-          <Cells picture={picture} how={colour.value} chosen={chosen} />
+          <Cells picture={picture} how={colour.value} chosen={chosen} isWanted={isWanted} />
         )}
+        {members.count === 1 && <Alone address={picture.agent.address} />}
       </div>
       <aside class={chosen >= 0 ? 'details' : undefined}>
         {chosen < 0 && route.value.item && (
@@ -195,11 +209,42 @@ export function MembersView({ picture }: { readonly picture: Picture }) {
 }
 
 /** Returns the user's filter for members; undefined: all. */
-function wanted({ names, zones, states }: Members): ((id: number) => boolean) | undefined {
-  const [state, text] = [only.value, search.value.toLowerCase()];
+function useWanted({ names, addresses, zones, states }: Members): ((id: number) => boolean) | undefined {
+  const [state, text] = [only.value, search.value.trim().toLowerCase()];
+  // The snapshot has no tags, because they can be larger than all the rest. So they are fetched only for a search.
+  const tagged = useAnswer<readonly { Name: string; Tags: object }[]>(
+    text && '../agent/members?own-tags',
+    () => 10_000,
+  ).value;
+  const tags = useMemo(
+    () =>
+      new Map(
+        tagged?.map(({ Name, Tags }) => [
+          Name,
+          Object.entries(Tags)
+            .map((tag) => tag.join('='))
+            .join(' '),
+        ]),
+      ),
+    [tagged],
+  );
   if (!state && !text) return undefined;
   const isState = (id: number): boolean => !state || states[id] === state || (state === 'a' && states[id] === 'b');
-  return (id) => isState(id) && `${names[id]} ${zones[id]}`.toLowerCase().includes(text);
+  const wordsOf = (id: number): string => [names[id], addresses[id], zones[id], tags.get(names[id] ?? '')].join(' ');
+  return (id) => isState(id) && wordsOf(id).toLowerCase().includes(text);
+}
+
+/** Shown when the agent knows no other member. */
+function Alone({ address }: { readonly address: string }) {
+  return (
+    <div class="blank">
+      <h2>Start another member and tell it where this one is</h2>
+      <p>
+        <code>hearsay agent --join {address}</code>
+      </p>
+      <p class="soft">It appears here as soon as it has joined.</p>
+    </div>
+  );
 }
 
 function Bar({ members }: { readonly members: Members }) {
@@ -215,7 +260,7 @@ function Bar({ members }: { readonly members: Members }) {
           colour.value = next;
         }}
       />
-      <Search />
+      <Search label={SEARCH_LABEL} />
       <div class="legend">
         {how === 'state' && <span class="hint">One square is one member. Each keeps its place.</span>}
         {shades.map(({ colour: name, text, count }) => (
@@ -233,12 +278,12 @@ interface CellsProps {
   readonly picture: Picture;
   readonly how: Exclude<Colour, 'table'>;
   readonly chosen: number;
+  readonly isWanted: ReturnType<typeof useWanted>;
 }
 
-function Cells({ picture, how, chosen }: CellsProps) {
+function Cells({ picture, how, chosen, isWanted }: CellsProps) {
   const { members } = picture;
   const { classes, shades, unknown } = SHADES[how](members);
-  const isWanted = wanted(members);
   const usual = how === 'trip' ? usualTrips(members) : undefined;
   return (
     <Field

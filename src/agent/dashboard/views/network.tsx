@@ -31,10 +31,14 @@ export function NetworkView({ picture }: { readonly picture: Picture }) {
             <div>
               <div class="bar">
                 <h2>Distance in milliseconds</h2>
+              </div>
+              <div class="bar">
                 <MemberField label="From" names={names} at={0} pair={pair} />
                 <MemberField label="to" names={names} at={1} pair={pair} />
-                <span aria-live="polite">{distance(value, names, pair.value)}</span>
               </div>
+              <p class="name" aria-live="polite">
+                {distance(value, names, pair.value)}
+              </p>
               <DistanceMap
                 picture={picture}
                 places={value.places}
@@ -70,7 +74,7 @@ function MemberField({ label, names, at, pair }: MemberFieldProps) {
   const text = pair.value[at];
   const matching = text === '' ? [] : names.filter((name) => name.includes(text)).slice(0, SUGGESTED);
   return (
-    <label class="soft">
+    <label class="soft pair">
       {label}{' '}
       <input
         class="search member"
@@ -97,7 +101,7 @@ function distance({ places }: Network, names: readonly string[], pair: readonly 
   if (from < 0 || to < 0) return 'not known';
   const across = (values: readonly number[]): number => (values[from] ?? 0) - (values[to] ?? 0);
   const ms = Math.hypot(across(places.x), across(places.y)) + (places.height[from] ?? 0) + (places.height[to] ?? 0);
-  return `about ${short(ms)} ms, estimated`;
+  return `${pair.join(' to ')}: about ${short(ms)} ms, estimated`;
 }
 
 /**

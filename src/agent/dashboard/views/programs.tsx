@@ -1,85 +1,19 @@
 import { useMemo } from 'preact/hooks';
 import {
   coverageOf,
-  jobCoverageOf,
   NO_REPORT,
   type ProgramSummary,
   type ProgramsSummary,
   rateText,
 } from '../../view/program-words.ts';
 import { Part, useAnswer } from '../parts/answer.tsx';
-import { MemberCell, Table } from '../parts/table.tsx';
+import { Figure, MemberCell, Table } from '../parts/table.tsx';
 import { RecentGaps } from '../state/gaps.ts';
-import { age, num, span } from '../text.ts';
+import { age, num } from '../text.ts';
 
 const EVERY_MS = 2000;
 
-const ROWS_MAX = 100;
-
-/** The jobs of the cluster, by name. On a phone, each name is a line with its figures below it. */
-function Jobs({ summary }: { readonly summary: ProgramsSummary }) {
-  const { jobs = [] } = summary;
-  const coverage = jobCoverageOf(summary);
-  return (
-    <section class="programs jobs">
-      <div class="bar">
-        <h2>Jobs</h2>
-        <span class="soft">
-          {jobs.length > 0 ? 'Totals since the living senders started.' : 'No member reports jobs.'}{' '}
-          {jobs.length > ROWS_MAX && `The first ${ROWS_MAX} of ${num(jobs.length)} names.`} {coverage}
-        </span>
-      </div>
-      {jobs.length > 0 && (
-        <Table
-          class="stack"
-          columns={{
-            Name: '',
-            Waiting: 'num',
-            Oldest: 'num',
-            Running: 'num',
-            Slots: 'num',
-            Finished: 'num',
-            Failed: 'num',
-            Repeated: 'num',
-          }}
-        >
-          {jobs.slice(0, ROWS_MAX).map((one) => (
-            <tr key={one.name}>
-              <td class="name whole" title={one.name}>
-                <b>{one.name}</b>
-              </td>
-              <Figure text={num(one.waiting)} unit="waiting" />
-              {one.waiting > 0 ? (
-                <Figure text={span(one.oldestWaitingMs)} unit="for the oldest" />
-              ) : (
-                <td class="wide" />
-              )}
-              <Figure text={num(one.running)} unit="running" />
-              <Figure
-                text={num(one.slots)}
-                unit={one.slots === 1 ? 'slot' : 'slots'}
-                isBad={one.waiting > 0 && one.slots === 0 && !coverage}
-              />
-              <Figure text={num(one.finished)} unit="finished" />
-              <Figure text={num(one.failed)} unit="failed" />
-              <Figure text={num(one.repeated)} unit="repeated" />
-            </tr>
-          ))}
-        </Table>
-      )}
-    </section>
-  );
-}
-
-function Figure({ text, unit, isBad }: { readonly text: string; readonly unit: string; readonly isBad?: boolean }) {
-  return (
-    <td class={isBad ? 'num bad' : 'num'} data-unit={` ${unit}`}>
-      {text}
-    </td>
-  );
-}
-
-/** The topics and jobs of the cluster, and what each member runs. */
+/** The topics of the cluster, and what each member runs. */
 export function ProgramsView() {
   const answer = useAnswer<ProgramsSummary>('programs', () => EVERY_MS);
   return (
@@ -87,7 +21,6 @@ export function ProgramsView() {
       {(summary) => (
         <>
           <Topics summary={summary} />
-          <Jobs summary={summary} />
           <Members summary={summary} />
         </>
       )}
@@ -109,14 +42,14 @@ function Topics({ summary }: { readonly summary: ProgramsSummary }) {
         </span>
       </div>
       {topics.length > 0 && (
-        <table>
+        <table class="stack">
           <thead>
             <tr>
               <th class="long">Topic</th>
               <th class="num">Messages/s</th>
               <th class="wide">Share</th>
               <th class="num">Subscribers</th>
-              <th class="num wide">Sent</th>
+              <th class="num">Sent</th>
               <th class="num" title="Since the programs started, joins included. Orange while the number grows.">
                 Gaps
               </th>
@@ -125,16 +58,18 @@ function Topics({ summary }: { readonly summary: ProgramsSummary }) {
           <tbody>
             {topics.map(({ topic, perSecond, subscribers, sent, gaps }) => (
               <tr key={topic}>
-                <td class="name">
+                <td class="name whole">
                   <b>{topic}</b>
                 </td>
-                <td class="num">{rateText(perSecond)}</td>
+                <Figure text={rateText(perSecond)} unit="messages/s" />
                 <td class="wide">
                   <i class="share" style={{ width: `${(100 * perSecond) / most}%` }} />
                 </td>
-                <td class="num">{num(subscribers)}</td>
-                <td class="num wide">{num(sent)}</td>
-                <td class={growing.has(topic) ? 'num warn' : 'num'}>{num(gaps)}</td>
+                <Figure text={num(subscribers)} unit="subscribed" />
+                <Figure text={num(sent)} unit="sent" />
+                <td class={growing.has(topic) ? 'num warn' : 'num'} data-unit={gaps === 1 ? ' gap' : ' gaps'}>
+                  {num(gaps)}
+                </td>
               </tr>
             ))}
           </tbody>
@@ -150,21 +85,27 @@ function Members({ summary: { members, silent } }: { readonly summary: ProgramsS
       <div class="bar">
         <h2>Members</h2>
       </div>
-      <Table columns={{ Member: '', Version: '', Backend: '', Warnings: 'long' }}>
+      <Table class="stack" columns={{ Member: 'long', Version: '', Backend: '', Warnings: 'long' }}>
         {[...members]
           .sort((a, b) => b.warnings.length - a.warnings.length)
           .map(({ name, version, backend, warnings }) => (
             <tr key={name}>
               <MemberCell name={name} />
-              <td class="cut">{version}</td>
-              <td class={backend === 'native' ? 'cut' : 'cut warn'}>{backend}</td>
-              <td>{warnings.length > 0 ? <Warnings warnings={warnings} /> : <span class="soft">none</span>}</td>
+              <td class="name">{version}</td>
+              <td class={backend === 'native' ? 'name' : 'name warn'}>{backend}</td>
+              {warnings.length > 0 ? (
+                <td class="whole">
+                  <Warnings warnings={warnings} />
+                </td>
+              ) : (
+                <td class="soft wide">none</td>
+              )}
             </tr>
           ))}
         {silent.map((name) => (
           <tr key={name}>
             <MemberCell name={name} />
-            <td class="soft cut" colSpan={3}>
+            <td class="soft" colSpan={3}>
               {NO_REPORT}
             </td>
           </tr>

@@ -58,14 +58,14 @@ function Instances({ service: { name, instances, passing } }: { readonly service
       </div>
       <Part what="The list of instances" answer={details}>
         {({ instances: all }) => (
-          <Table class="stack" columns={{ Instance: '', Address: '', Tags: 'wide' }}>
+          <Table class="stack" columns={{ Instance: '', Address: '', Tags: '' }}>
             {all.slice(0, LISTED_MAX).map((instance) => (
               <tr key={instance.id}>
                 <td class="whole name">
                   <Instance instance={instance} />
                 </td>
                 <td class="name">{instance.address}</td>
-                <td class="wide name">{instance.tags.join(', ')}</td>
+                <td class="name">{instance.tags.join(', ')}</td>
               </tr>
             ))}
           </Table>
@@ -99,7 +99,7 @@ function Empty() {
 function Services({ services }: { readonly services: readonly ServiceSummary[] }) {
   const hasZones = services.some(({ zones }) => zones.length > 0);
   return (
-    <Table class="stack services" columns={hasZones ? { ...COLUMNS, Zones: 'wide num' } : COLUMNS}>
+    <Table class="stack services" columns={hasZones ? { ...COLUMNS, Zones: 'num' } : COLUMNS}>
       {services
         .toSorted((a, b) => Number(b.isDown) - Number(a.isDown))
         .map((service) => (
@@ -155,7 +155,7 @@ function Row({ service, hasZones }: RowProps) {
           </button>
         )}
       </td>
-      {hasZones && <td class="wide num">{zones.length > 0 ? many(zones.length, 'zone') : ''}</td>}
+      {hasZones && <td class="num">{zones.length > 0 ? many(zones.length, 'zone') : ''}</td>}
     </tr>
   );
 }

@@ -10,7 +10,7 @@ import {
   storeErrorsOf,
 } from '../../view/shard-words.ts';
 import { Part, useAnswer } from '../parts/answer.tsx';
-import { MemberCell, Table } from '../parts/table.tsx';
+import { Figure, MemberCell, Table } from '../parts/table.tsx';
 import { num } from '../text.ts';
 
 /** The polling intervals. Each request reaches every host, so settled shards are polled less often. */
@@ -46,7 +46,7 @@ function Hosts({ shards }: { readonly shards: ShardsSummary }) {
   return (
     <section class="shards">
       <div class="bar">
-        <h2>{shards.name}</h2>
+        <h2 class="name">{shards.name}</h2>
         <span class="soft">{kindOf(shards)}</span>
         <span class={isBad ? 'bad' : shards.isSettled ? 'good' : 'warn'}>{conditionOf(shards)}</span>
       </div>
@@ -56,16 +56,16 @@ function Hosts({ shards }: { readonly shards: ShardsSummary }) {
           {text}.
         </p>
       ))}
-      <Table columns={{ Host: '', State: '', Open: 'num', Share: 'wide', Moving: '' }}>
+      <Table class="stack" columns={{ Host: 'long', State: '', Open: 'num', Share: 'wide', Moving: '' }}>
         {shards.hosts.map((host) => (
           <tr key={host.name}>
             <MemberCell name={host.name} />
             <td class={host.state === 'serving' && !host.standby ? undefined : 'warn'}>{stateOf(host)}</td>
-            <td class="num">{num(host.open.length)}</td>
+            <Figure text={num(host.open.length)} unit="open" />
             <td class="wide">
               <i class="share" style={{ width: `${(100 * host.open.length) / most}%` }} />
             </td>
-            <td>{movesOf(host)}</td>
+            <td class="name">{movesOf(host)}</td>
           </tr>
         ))}
       </Table>

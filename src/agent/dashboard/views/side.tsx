@@ -14,6 +14,7 @@ const LATEST_MAX = 8;
 const LATEST_FROM = 450;
 /** From this Lifeguard health score on, the agent's own member may suspect others wrongly. */
 const UNWELL = 3;
+const PROBLEM_VIEWS = { jobs: 'jobs', map: 'data', member: 'members' } as const;
 
 /** Lists the current problems, with one line per cause instead of one per member. */
 export function WorthALook({ picture }: { readonly picture: Picture }) {
@@ -48,6 +49,14 @@ export function WorthALook({ picture }: { readonly picture: Picture }) {
     const shape = summary.shardProblems?.arePast ? 'blocked' : 'critical';
     lines.push(
       <Line key={`shards ${text}`} shape={shape} end="shards" onClick={() => go('shards')}>
+        {text}
+      </Line>,
+    );
+  }
+  for (const { kind, name, text } of summary.programProblems?.first ?? []) {
+    const view = PROBLEM_VIEWS[kind];
+    lines.push(
+      <Line key={`${kind} ${text}`} shape="warning" end={view} onClick={() => go(view, kind === 'jobs' ? '' : name)}>
         {text}
       </Line>,
     );

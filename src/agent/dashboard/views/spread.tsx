@@ -73,7 +73,12 @@ function Curve({ spread, wave, moment, title, move }: CurveProps) {
           : `${num((heard / times.length) * 100)} % know after ${span(moment)}`}
       </h2>
       <p class="small soft">{title}</p>
-      <svg width={WIDTH} height={HIGH + 34} role="img" aria-label="Share of the members that know, over time">
+      <svg
+        class="curve"
+        viewBox={`0 0 ${WIDTH} ${HIGH + 34}`}
+        role="img"
+        aria-label="Share of the members that know, over time"
+      >
         {[0, 0.5, 1].map((share) => (
           <g key={share}>
             <path d={`M0 ${y(share)}H${WIDTH}`} stroke="var(--line)" />
@@ -120,7 +125,7 @@ function Arrivals({ picture: { members }, wave, moment }: ArrivalsProps) {
     .groups.flatMap((group) => group.ids)
     .filter((id) => members.isUp(id) || members.states[id] === 's' || (wave?.after[id] ?? -1) >= 0);
   return (
-    <table class="few">
+    <table class="few stack">
       <thead>
         <tr>
           <th>Member</th>
@@ -137,7 +142,7 @@ function Arrivals({ picture: { members }, wave, moment }: ArrivalsProps) {
           const isKnown = heard !== NOT_YET && heard !== NOT_ASKED;
           return (
             <tr key={id}>
-              <td>
+              <td class="name">
                 <a class="link" href={formatRoute({ view: 'members', item: members.names[id] ?? '' })}>
                   {members.names[id]}
                 </a>

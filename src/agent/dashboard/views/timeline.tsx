@@ -1,7 +1,7 @@
 import type { Suspicion, SuspicionStep } from '../../view/messages.ts';
-import { RETRY_MS, useAnswer } from '../parts/answer.tsx';
+import { Account } from '../parts/account.tsx';
 import { Opened } from '../parts/opened.tsx';
-import { because, reporter } from '../parts/words.ts';
+import { accountOf, endOf, reporter } from '../parts/words.ts';
 import { now } from '../state/live.ts';
 import type { Picture } from '../state/picture.ts';
 import { route } from '../state/shell.ts';
@@ -9,11 +9,6 @@ import { many, shortened, span } from '../text.ts';
 
 /** Failures in one zone that are this close in time probably have a common cause, ms. */
 const TOGETHER_MS = 5000;
-/**
- * Two members' reports of a failure refer to the same failure if their times differ by less than this, ms. Their clocks
- * may differ.
- */
-const SAME_MS = 60_000;
 /** The height of the chart of the time left, and the height of one member's lane. */
 const HIGH = 120;
 const LANE = 36;
@@ -26,8 +21,6 @@ interface TimelineProps {
   readonly timeline: Suspicion;
   readonly all: readonly Suspicion[];
   readonly width: number;
-  /** The members that were asked for `timeline`, in order. */
-  readonly asked?: readonly string[];
 }
 
 const STEPS = [1, 2, 5];
@@ -39,43 +32,19 @@ function ticks(end: number, most: number): readonly number[] {
   return Array.from({ length: Math.floor(end / step) + 1 }, (_, i) => i * step);
 }
 
-/**
- * Shows one suspicion. If the agent has only been told of the death, the timeline is fetched from the member that
- * reported it, and so on back to the member that declared it.
- */
-export function Timeline({ asked = [], ...props }: TimelineProps) {
-  const by = reporter(props.timeline);
-  // Other members report only their latest suspicion, which does not explain an earlier one.
+export function Timeline(props: TimelineProps) {
   const { name, startedAt } = props.timeline;
   const isLatest = !props.all.some((one) => one.name === name && one.startedAt > startedAt);
-  if (by !== undefined && isLatest && !asked.includes(by)) return <Hearsay {...props} asked={[...asked, by]} by={by} />;
   return (
-    <>
-      <TimelineText {...props} />
-      {asked.length > 0 && <p class="small soft">This is what {asked.at(-1)} saw.</p>}
-    </>
-  );
-}
-
-function Hearsay({ by, ...props }: TimelineProps & { readonly by: string }) {
-  const { id, name, startedAt } = props.timeline;
-  const path = `suspicions/${encodeURIComponent(name)}?at=${encodeURIComponent(by)}`;
-  const { value } = useAnswer<Suspicion | null>(path, (answer) => (answer ? 0 : RETRY_MS), startedAt);
-  // Check the time, because that member's latest suspicion may not be the one that we heard of.
-  const endedAt = value ? value.startedAt + (value.steps.at(-1)?.afterMs ?? 0) : 0;
-  if (value?.outcome === 'failed' && Math.abs(endedAt - startedAt) < SAME_MS)
-    return <Timeline {...props} timeline={{ ...value, id, startedAt }} />;
-  return (
-    <>
-      <TimelineText {...props} />
-      {value !== undefined && <p class="small soft">{by} does not answer, or has no record of the suspicion.</p>}
-    </>
+    <Account suspicion={props.timeline} isLatest={isLatest}>
+      {(timeline) => <TimelineText {...props} timeline={timeline} />}
+    </Account>
   );
 }
 
 /** A sentence, a picture of the time that was left to answer, and the steps. */
 function TimelineText({ picture, timeline, all, width }: TimelineProps) {
-  const { name, outcome, startedAt } = timeline;
+  const { name, outcome } = timeline;
   const { zones } = picture.members;
   const zone = zones[timeline.id];
   const others = new Set(
@@ -85,7 +54,7 @@ function TimelineText({ picture, timeline, all, width }: TimelineProps) {
           one.id !== timeline.id &&
           one.outcome === 'failed' &&
           zones[one.id] === zone &&
-          Math.abs(one.startedAt - startedAt) < TOGETHER_MS,
+          Math.abs(endOf(one) - endOf(timeline)) < TOGETHER_MS,
       )
       .map(({ id }) => id),
   );
@@ -99,7 +68,7 @@ function TimelineText({ picture, timeline, all, width }: TimelineProps) {
     <>
       <Opened item={route.value.item}>{title}</Opened>
       <p class="reason">
-        {because(timeline, now.value)}
+        {accountOf(timeline, now.value)}
         {outcome === 'failed' && others.size > 0 && (
           <b>
             {' '}

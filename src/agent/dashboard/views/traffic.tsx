@@ -63,7 +63,7 @@ export function TrafficView({ picture: { agent } }: { readonly picture: Picture 
   return (
     <>
       <div class="bar">
-        <h2>Traffic of {agent.name}</h2>
+        <h2 class="name">Traffic of {agent.name}</h2>
         <span class="soft">{known && timeOf(known)}</span>
       </div>
       <Part what="The traffic" answer={{ ...traffic, value: known }}>
@@ -155,14 +155,14 @@ function Drops({ drops }: Pick<Traffic, 'drops'>) {
       {counted.length === 0 ? (
         <p class="soft">Nothing was dropped since this member started.</p>
       ) : (
-        <Table columns={{ Reason: '', 'Since the start': 'num', 'What it means': '' }}>
+        <Table class="stack" columns={{ Reason: '', 'Since the start': 'num', 'What it means': '' }}>
           {counted.map(({ reason, count, advice }) => (
             <tr key={reason}>
               <td>
                 <b>{reason}</b>
               </td>
               <td class="num">{num(count)}</td>
-              <td class="soft">{advice}</td>
+              <td class="soft whole">{advice}</td>
             </tr>
           ))}
         </Table>

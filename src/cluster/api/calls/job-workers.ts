@@ -20,6 +20,10 @@ export interface JobStats {
   readonly failed: number;
   /** How often one of its jobs has lost its worker, and has returned to the queue. */
   readonly repeated: number;
+  /** Those of `finished` in the last 2.5 to 5 minutes. Absent at a member that has not submitted any. */
+  readonly recentFinished?: number;
+  /** Those of `failed` in the same time. */
+  readonly recentFailed?: number;
 }
 
 /** What work() of hearsay/jobs returns. */

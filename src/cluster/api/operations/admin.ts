@@ -136,6 +136,8 @@ export class ClusterAdmin {
   readonly #shards: Overview;
   /** @internal Set by an agent, to answer failedInstancesAt(). */
   failedInstances: FailureReporter | undefined;
+  /** @internal Set by an agent, for its answer to programs(). */
+  unsavedFiles: (() => number) | undefined;
 
   /** @internal */
   constructor(call: Bridge['call'], clock: () => Clock, requests: Requests, port: OperatorPort, shards: Overview) {

@@ -40,12 +40,16 @@ const NAMES_MAX = 200;
 export async function answerOperator(
   port: OperatorPort,
   shards: OperatorShards,
-  admin: { suspicions(): Promise<readonly SuspicionReport[]>; readonly failedInstances: FailureReporter | undefined },
+  admin: {
+    suspicions(): Promise<readonly SuspicionReport[]>;
+    readonly failedInstances: FailureReporter | undefined;
+    readonly unsavedFiles: (() => number) | undefined;
+  },
   request: unknown,
 ): Promise<unknown> {
   const { what, name, service, undo, pruned } = isRecord(request) ? request : ({} as Record<string, unknown>);
   if (what === 'maps') return port.mapNames().slice(0, NAMES_MAX);
-  if (what === 'program') return programReportOf(await port.stats());
+  if (what === 'program') return programReportOf(await port.stats(), admin.unsavedFiles?.());
   if (what === 'suspicion') return (await admin.suspicions()).find((one) => one.name === name) ?? null;
   if (what === 'failedInstances') return admin.failedInstances?.(Array.isArray(pruned) ? pruned : []);
   if (what === 'drainShards') return shards.startDrain();

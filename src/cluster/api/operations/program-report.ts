@@ -9,6 +9,7 @@ import { WARNING_CHARACTERS_MAX, type WarningStats } from './warning-log.ts';
 const LIST_BYTES_MAX = 20_000;
 const REPORT_BYTES_MAX = 3 * LIST_BYTES_MAX;
 const LIST_LENGTH_MAX = 1 + TOPICS_LISTED_MAX;
+const FULLEST_MAPS = 3;
 
 /** What one member does with the shards, singleton or actors of one name. */
 export interface ShardActivity {
@@ -38,19 +39,28 @@ export interface ProgramReport {
   readonly jobs?: readonly JobStats[];
   /** The number of its job names, including those that `jobs` has no room for. */
   readonly jobNames?: number;
+  /** Its health score, from 0 (healthy) to 7. Absent if its version does not report it. */
+  readonly health?: number;
+  /** Its three fullest maps, each with the highest share of a limit that it uses, from 0 to 1. */
+  readonly fullestMaps?: readonly { readonly name: string; readonly used: number }[];
+  /** At an agent, the number of files that it cannot save. */
+  readonly unsavedFiles?: number;
 }
 
-export function programReportOf({
-  backend,
-  warnings = [],
-  topics = [],
-  shards = [],
-  jobs = [],
-}: ClusterStats): ProgramReport {
+export function programReportOf(
+  { backend, warnings = [], topics = [], shards = [], jobs = [], health, maps = [] }: ClusterStats,
+  unsavedFiles?: number,
+): ProgramReport {
   const activities = shards
     .map(({ name, recentCalls: calls = 0, recentErrors: errors = 0, actors = 0 }) => ({ name, calls, errors, actors }))
     .sort((a, b) => b.errors - a.errors || b.calls - a.calls);
-  const report = { version: VERSION, backend, warnings: cut(warnings), topics: cut(topics), shards: cut(activities) };
+  const fullestMaps = maps
+    .map(({ name, used }) => ({ name, used: Math.max(...Object.values(used)) }))
+    .sort((a, b) => b.used - a.used)
+    .slice(0, FULLEST_MAPS);
+  const state = { health, fullestMaps, ...(unsavedFiles !== undefined && { unsavedFiles }) };
+  const lists = { warnings: cut(warnings), topics: cut(topics), shards: cut(activities) };
+  const report = { version: VERSION, backend, ...state, ...lists };
   const busiest = jobs.toSorted((a, b) => b.waiting - a.waiting || b.running - a.running || b.finished - a.finished);
   const bytesLeft = REPORT_BYTES_MAX - Buffer.byteLength(JSON.stringify(report));
   return { ...report, jobs: cut(busiest, bytesLeft), jobNames: jobs.length };
@@ -73,6 +83,7 @@ export function isProgramReport(value: unknown): value is ProgramReport {
     isList(value['warnings'], ['code', 'message'], ['count', 'agoMs']) &&
     isList(value['topics'], ['topic'], counters) &&
     isList(value['shards'], ['name'], ['calls', 'errors', 'actors']) &&
+    isList(value['fullestMaps'] ?? [], ['name'], ['used']) &&
     (value['jobs'] === undefined || isList(value['jobs'], ['name'], ofJobs))
   );
 }

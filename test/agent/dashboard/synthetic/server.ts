@@ -104,6 +104,8 @@ function answer(cluster: SyntheticCluster, method: string, path: string, query: 
   switch (what) {
     case 'snapshot':
       return cluster.snapshot(now);
+    case 'members':
+      return members.map(({ name }) => ({ Name: name, Tags: {} }));
     case 'member':
       return cluster.details(name, now);
     case 'suspicions':

@@ -18,7 +18,7 @@ test('an operator sees jobs and slots, and is told when the figures lack a membe
   onTestFinished(() => Promise.all([sender.stop(), worker.stop(), machine.end(), browser.close()]));
   const agent = await machine.agent('ops', '--join', sender.self.address, '--profile', 'lan');
   const [url] = /http:\/\/127[\d.:]+/.exec(agent.output);
-  const { page, complaints } = await openPage(browser, `${url}/#programs`, { width: 1024 });
+  const { page, complaints } = await openPage(browser, `${url}/#jobs`, { width: 1024 });
   await page.getByText('No member reports jobs.').waitFor();
   expect(await machine.run(['jobs'])).toEqual({ code: 0, output: 'no member reports jobs\n' });
 
@@ -41,6 +41,14 @@ test('an operator sees jobs and slots, and is told when the figures lack a membe
   expect(JSON.parse(json.output)).toMatchObject([{ name: 'invoices', waiting: 7, slots: 4 }]);
   expect((await machine.run(['jobs', 'mails'])).output).toBe('no member reports jobs named "mails"\n');
 
+  jobs(worker, 'reports').work(handlers.fail);
+  await jobs(sender, 'reports')
+    .submit(1)
+    .catch(() => undefined);
+  await page.getByRole('heading', { name: 'reports fails 100 % of its jobs.' }).waitFor();
+  await page.goto(`${url}/#members/worker`);
+  await page.getByText('jobs: 4 running in 4 slots').waitFor();
+
   const mute = await Cluster.start({
     ...common,
     name: 'mute',
@@ -49,7 +57,7 @@ test('an operator sees jobs and slots, and is told when the figures lack a membe
   });
   onTestFinished(() => mute.stop());
   const missing = 'Jobs and slots may be missing: 3 of 4 members have reported all of theirs.';
-  const phone = await openPage(browser, `${url}/#programs`, { width: 390, scheme: 'dark', isPhone: true });
+  const phone = await openPage(browser, `${url}/#jobs`, { width: 390, scheme: 'dark', isPhone: true });
   await phone.page.getByText(missing).waitFor();
   await phone.page.screenshot({ path: `${PICTURES}/jobs-phone.png` });
   expect(await phone.page.evaluate(() => document.documentElement.scrollWidth)).toBe(390);

@@ -13,6 +13,36 @@ const SERVICES = ['NotificationDispatcherService', 'payment_gateway_service'];
 const TAGS = { 'app.kubernetes.io/name': 'checkout', 'app.kubernetes.io/version': '2027.1.4', started: '1799' };
 const hostName = (i) => `ip-10-0-12-${101 + i}${i % 2 ? '.eu-west-1.compute.internal' : ''}`;
 
+const topic = { topic: 'orders.eu-west-1.created', perSecond: 1200, subscribers: 12, sent: 12_345_678, gaps: 3 };
+const warning = { code: 'HEARSAY_MESSAGES_DROPPED', count: 2, message: 'the program is too slow', agoMs: 5000 };
+const PROGRAMS = {
+  ...{ living: 3, jobReports: 2, silent: [hostName(3)], allTopics: topic, topics: [topic] },
+  members: [1, 2].map((i) => ({
+    name: hostName(i),
+    version: '0.10.0',
+    backend: 'native',
+    warnings: i > 1 ? [warning] : [],
+  })),
+  jobs: [
+    {
+      name: 'invoices.render',
+      waiting: 118_000,
+      oldestWaitingMs: 420_000,
+      running: 4,
+      slots: 4,
+      finished: 9,
+      failed: 0,
+      repeated: 0,
+    },
+  ],
+};
+const SHARDS = {
+  ...{ name: 'shopping_carts', isSingleton: false, count: 2, isSettled: false, unavailable: 0 },
+  hosts: [
+    { name: hostName(1), state: 'draining', open: [0], moving: [{ id: 1, phase: 'offered', target: hostName(3) }] },
+  ],
+};
+
 describe('the dashboard with real names', SLOW_BROWSER, () => {
   let browser: Browser;
   beforeAll(async () => {
@@ -61,7 +91,7 @@ describe('the dashboard with real names', SLOW_BROWSER, () => {
   /** The texts that are clipped, or that reach beyond the window. */
   const misfits = (page) =>
     page.evaluate(() =>
-      [...document.querySelectorAll('main *, .source *')]
+      [...document.querySelectorAll('main *, .source *, nav a')]
         .filter((one) => one.checkVisibility() && !one.closest('.hidden, .matrix-box, td > svg'))
         .filter(
           (one) =>
@@ -71,50 +101,67 @@ describe('the dashboard with real names', SLOW_BROWSER, () => {
         .map((one) => one.textContent),
     );
 
-  test.each([390, 1024].flatMap((width) => [5, 60].map((size) => [width, size])))(
-    'no name is cut at %i px with %i members',
-    async (width, size) => {
-      const { cluster, page, answer, show } = await open(size, 'members', width);
-      const look = async (name) => {
-        await page.waitForFunction(() => !document.body.textContent.includes('Reading'));
-        await page.screenshot({ path: `${PICTURES}/${width}-${size}-${name}.png` });
-        expect.soft(await misfits(page), name).toEqual([]);
-      };
-      const widthOf = async (locator) => (await locator.first().boundingBox()).width;
-      await answer('member/*', () => ({ ...cluster.details(hostName(3), Date.now()), tags: TAGS }));
-      await answer('services', () =>
-        SERVICES.map((name) => serviceOf(name, [instance(name), instance(name, { id: 'b' })])),
-      );
-      await answer('suspicions', () => [suspicion(1, 60_000, 'failed')]);
-      await answer('maps/*', () => ({ entries: [entry('config/checkout/db', 'x'.repeat(200))], isMore: false }));
-      await look('members');
-      if (size > 40) {
-        await page.getByRole('button', { name: 'Table' }).click();
-        await look('table');
-        const heights = await page.locator('tr:has(td)').evaluateAll((rows) => rows.map((row) => row.offsetHeight));
-        expect(new Set(heights).size).toBe(1);
-      }
+  test.each([
+    [320, 5],
+    [390, 5],
+    [390, 60],
+    [1024, 5],
+    [1024, 60],
+  ])('no name is cut at %i px with %i members', async (width, size) => {
+    const { cluster, page, answer, show } = await open(size, 'members', width);
+    const look = async (name) => {
+      await page.waitForFunction(() => !document.body.textContent.includes('Reading'));
+      await page.screenshot({ path: `${PICTURES}/${width}-${size}-${name}.png`, fullPage: size === 5 });
+      expect.soft(await misfits(page), name).toEqual([]);
+    };
+    const widthOf = async (locator) => (await locator.first().boundingBox()).width;
+    await answer('member/*', () => ({ ...cluster.details(hostName(3), Date.now()), tags: TAGS }));
+    await answer('services', () =>
+      SERVICES.map((name) => serviceOf(name, [instance(name), instance(name, { id: 'b' })])),
+    );
+    await answer('suspicions', () => [suspicion(1, 60_000, 'failed')]);
+    await answer('maps/*', () => ({ entries: [entry('config/checkout/db', 'x'.repeat(200))], isMore: false }));
+    const tagged = instance(SERVICES[0], { tags: ['canary'] });
+    await answer('services/*', () => ({ name: SERVICES[0], isDown: false, instances: [tagged] }));
+    await answer('programs', () => PROGRAMS);
+    await answer('shards', () => [SHARDS]);
+    await look('members');
+    if (size > 40) {
+      await page.getByRole('button', { name: 'Table' }).click();
+      await look('table');
+      const heights = await page.locator('tr:has(td)').evaluateAll((rows) => rows.map((row) => row.offsetHeight));
+      expect(new Set(heights).size).toBe(1);
+    }
 
-      await page.locator('td a').nth(4).click();
-      await page.getByText('app.kubernetes.io/version').waitFor();
-      await page.locator('aside h2:focus').waitFor();
-      const { y } = await page.locator('aside h2').first().boundingBox();
-      expect(y >= 0 && y < 540).toBe(true);
-      await look('details');
+    await page.locator('td a').nth(4).click();
+    await page.getByText('app.kubernetes.io/version').waitFor();
+    await page.locator('aside h2:focus').waitFor();
+    const { y } = await page.locator('aside h2').first().boundingBox();
+    expect(y >= 0 && y < 540).toBe(true);
+    await look('details');
 
-      await show('services');
-      await page.getByRole('button', { name: 'why?' }).first().click();
-      expect(await widthOf(page.locator('pre'))).toBeGreaterThan(200);
-      await look('services');
-      await show('data');
-      expect(await widthOf(page.getByText('config/checkout/db'))).toBeGreaterThan(120);
-      await look('data');
-      for (const view of ['failures', 'events', 'spread', 'network']) {
-        await show(view);
-        await look(view);
-      }
-    },
-  );
+    await show('services');
+    await page.getByRole('button', { name: 'why?' }).first().click();
+    expect(await widthOf(page.locator('pre'))).toBeGreaterThan(200);
+    await look('services');
+    await page.getByRole('link', { name: SERVICES[0] }).click();
+    await page.getByText('canary').waitFor();
+    await look('instances');
+    await show('data');
+    expect(await widthOf(page.getByText('config/checkout/db'))).toBeGreaterThan(120);
+    await page.getByRole('link', { name: hostName(1) }).waitFor();
+    await look('data');
+    for (const view of ['failures', 'events', 'network', 'traffic', 'jobs', 'shards', 'programs']) {
+      await show(view);
+      await look(view);
+    }
+    const { height } = await page.getByRole('link', { name: hostName(1) }).boundingBox();
+    expect(height).toBeLessThanOrEqual(40);
+    await show('spread');
+    await page.getByRole('button', { name: 'Send a test rumor' }).click();
+    await page.locator('.curve').waitFor();
+    await look('spread');
+  });
 
   test('a press that never ends, as for a context menu, does not freeze the page', async () => {
     const { page, fail } = await open(5, 'members');
@@ -139,7 +186,7 @@ describe('the dashboard with real names', SLOW_BROWSER, () => {
       await page.getByRole('heading', { name: `Why was ${name} declared dead?` }).waitFor();
     }
     await page.evaluate((name) => location.assign(`#failures/${name}`), hostName(4));
-    await page.getByRole('heading', { name: `No suspicion of ${hostName(4)} in the last hour` }).waitFor();
+    await page.getByRole('heading', { name: `No suspicion of ${hostName(4)} ` }).waitFor();
     expect(await page.locator('.reason').count()).toBe(0);
   });
 

@@ -169,7 +169,7 @@ describe('the dashboard in Chromium, with a synthetic cluster', SLOW_BROWSER, ()
     await page.keyboard.press('Escape');
     await page.getByRole('heading', { name: 'Worth a look' }).waitFor();
     for (const [i, view] of VIEWS.entries()) {
-      await page.keyboard.press(String((i + 1) % 10));
+      await page.keyboard.press('1234567890-'[i]);
       await page.locator('nav a[aria-current]', { hasText: view }).waitFor();
     }
     await page.keyboard.press(String(VIEWS.indexOf('events') + 1));
