@@ -70,17 +70,23 @@ export function planCheck(check: Check, host: string, port: number): CheckPlan |
   return EXPECTED;
 }
 
-async function checkHttp(given: URL, signal: AbortSignal): Promise<void> {
-  // fetch() refuses a URL with a password, and quotes it in the error, which others may read.
-  const url = Object.assign(new URL(given), { username: '', password: '' });
-  const login = Buffer.from(decodeURIComponent(`${given.username}:${given.password}`)).toString('base64');
-  const headers = url.href === given.href ? {} : { authorization: `Basic ${login}` };
-  const response = await fetch(url, { signal, headers, redirect: 'manual' }).catch((error: Error) => {
-    // fetch() rejects with the unhelpful message "fetch failed", so report the error's cause instead.
-    throw error.cause instanceof Error ? new Error(`${url}: ${error.cause.message || error.cause.name}`) : error;
+/** It does not use fetch(), which goes through the program's proxy and refuses some ports. */
+function checkHttp(url: URL, signal: AbortSignal): Promise<void> {
+  // Others may read the error, so it has no password.
+  const shown = Object.assign(new URL(url), { username: '', password: '' }).href;
+  // Loaded only now, so that a member without such a check starts sooner.
+  const { get } = process.getBuiltinModule(url.protocol === 'https:' ? 'node:https' : 'node:http');
+  return new Promise((resolve, reject) => {
+    const request = get(url, { signal, agent: false, headers: { accept: '*/*', 'user-agent': 'node' } }, (response) => {
+      const { statusCode = 0 } = response;
+      response.destroy();
+      if (statusCode >= 200 && statusCode <= 399) resolve();
+      else reject(new Error(`${shown} answered ${statusCode}`));
+    });
+    request.on('error', (error: NodeJS.ErrnoException) =>
+      reject(new Error(`${shown}: ${error.message || error.code}`)),
+    );
   });
-  await response.body?.cancel();
-  if (response.status < 200 || response.status > 399) throw new Error(`${url} answered ${response.status}`);
 }
 
 function checkTcp(host: string, port: number, signal: AbortSignal): Promise<void> {

@@ -1,6 +1,7 @@
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { EnvHttpProxyAgent, getGlobalDispatcher, setGlobalDispatcher } from 'undici';
+import { afterEach, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { type Check, Checker, planCheck } from '../../../src/features/registry/check.ts';
 import { TestClock } from '../../agent/view/stubs.ts';
 
@@ -88,6 +89,18 @@ describe('a check over the network', () => {
     status = 503;
     expect(await run({ http: '/healthz' }, port)).toBe(`http://127.0.0.1:${port}/healthz answered 503`);
     expect(await run({ http: '/', everyMs: 1 }, port)).toContain('check.everyMs');
+  });
+
+  it("an HTTP check bypasses the program's proxy, and reaches a port that fetch() refuses", async () => {
+    const before = getGlobalDispatcher();
+    setGlobalDispatcher(new EnvHttpProxyAgent({ httpProxy: 'http://127.0.0.1:1', noProxy: 'localhost,.hearsay' }));
+    onTestFinished(() => void setGlobalDispatcher(before));
+    status = 200;
+    expect(await run({ http: '/' }, (server.address() as AddressInfo).port)).toBe('passed');
+    // fetch() refuses port 1 as it does 10080, without an attempt to connect.
+    expect(await run({ http: 'http://me:secret@127.0.0.1:1/' }, 1)).toMatch(
+      /^http:\/\/127.0.0.1:1\/: connect ECONNREFUSED/,
+    );
   });
 
   it('a check with a misspelt field, or with an address that is no URL, is refused with what to write', async () => {

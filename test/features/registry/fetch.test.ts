@@ -300,6 +300,20 @@ describe('registry.fetch', () => {
       await expect(fetch(new Request(WEB, init))).rejects.toMatchObject({ cause });
   });
 
+  it.runIf(IS_UNDICI)("bypasses the program's proxy with a dispatcher of its own, as the recipe says", async () => {
+    const { Agent, EnvHttpProxyAgent, getGlobalDispatcher, setGlobalDispatcher } = await import('undici');
+    const { fetch } = await service(answers);
+    const { port } = await closedAddress();
+    const [before, direct] = [getGlobalDispatcher(), new Agent()];
+    setGlobalDispatcher(new EnvHttpProxyAgent({ httpProxy: `http://127.0.0.1:${port}`, noProxy: '.hearsay' }));
+    onTestFinished(() => {
+      setGlobalDispatcher(before);
+      return direct.destroy();
+    });
+    expect(await (await fetch(WEB, { dispatcher: direct } as never)).text()).toBe('ok');
+    await expect(fetch(WEB)).rejects.toMatchObject({ cause: { port } });
+  });
+
   it("follows a redirect to an instance's own address to that instance, with the same bytes", LONG, async () => {
     const handler: Handler = ({ url, headers }, response) =>
       response.writeHead(url === '/' ? 307 : 200, { location: `http://${headers.host}/job/7` }).end();
