@@ -4,6 +4,7 @@ import { expect, test, vi } from 'vitest';
 import { programRoutes, shardsRoute } from '../../src/agent/api/programs.ts';
 import { metricsRoutes, shardHealthMetrics } from '../../src/agent/metrics/routes.ts';
 import { Programs } from '../../src/agent/programs.ts';
+import { Catalog } from '../../src/agent/services/catalog.ts';
 import { ShardHealth } from '../../src/agent/shard-health.ts';
 import { problemsOf } from '../../src/agent/view/shard-words.ts';
 import { shardsText } from '../../src/cli/operator/shards.ts';
@@ -194,7 +195,7 @@ test('a reader of a prefix gets each topic by name, which the metrics without au
   await a.publish('room.ada', 'hello');
   await sim.runAsync(100);
   expect(JSON.parse((await body.next()).value)).toMatchObject({ topic: 'room.ada', data: 'hello' });
-  const rest = { settings: {}, files: { problems: [] }, catalog: { health: { all: [] } }, metricSources: [] };
+  const rest = { settings: {}, files: { problems: [] }, catalog: new Catalog(agent.cluster), metricSources: [] };
   const context = { ...agent, ...rest, version: '1', startedAt: new Date() };
   const read = async (isPublic) => (await metricsRoutes(context, isPublic)[0].handle({})).body;
   expect(await read(false)).toContain('room.ada');

@@ -1,7 +1,7 @@
 // @module-tag long
 // Where an agent without --data-dir keeps its state.
 import { execFileSync } from 'node:child_process';
-import { cpSync, existsSync, readdirSync, readFileSync, rmSync, utimesSync } from 'node:fs';
+import { cpSync, existsSync, readdirSync, readFileSync, rmSync, utimesSync, writeFileSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
@@ -241,6 +241,13 @@ it('`config check` refuses a default folder that cannot be made, which --dev doe
   expect(await machine.run(['config', 'check'], homeless)).toEqual(refusal);
   expect(await machine.run(['config', 'check', '--data-dir', join(home, 'data')], homeless)).toMatchObject({ code: 0 });
   await machine.start([...agentFlags, '--dev'], homeless).until(/dev-1 is ready/);
+});
+
+it('a reload works while the data folder cannot be written', async () => {
+  await start(...NAMED);
+  rmSync(join(home, '.local'), { recursive: true, maxRetries: 5 });
+  writeFileSync(join(home, '.local'), '');
+  expect(await machine.run(['reload'])).toMatchObject({ code: 0 });
 });
 
 it('an agent that cannot make its folder does not start, and names the flag', async () => {

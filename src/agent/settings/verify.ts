@@ -13,9 +13,10 @@ import type { Settings } from './table.ts';
 
 /**
  * Reads the settings and checks all that can be known without opening a port: the files that they name, and whether
- * they go together. The start, a reload and `hearsay config check` all use this check.
+ * they go together. The start, a reload and `hearsay config check` all use this check. Neither a reload nor `--dev`
+ * needs a data folder.
  */
-export function verifiedSettings(sources: SettingsSources): ReadSettings {
+export function verifiedSettings(sources: SettingsSources, needsFolder = true): ReadSettings {
   const read = readSettings(sources);
   if (read.problems.length > 0) return read;
   const { values } = read;
@@ -26,8 +27,7 @@ export function verifiedSettings(sources: SettingsSources): ReadSettings {
     () => verifyCluster(values),
     () => verifyHttp(values, warn),
     () => verifyServices(values, warn),
-    // `--dev` saves nothing.
-    () => sources.flags['dev'] === true || verifyDataFolder(values),
+    () => needsFolder && verifyDataFolder(values),
   ].flatMap((verify) => {
     try {
       verify();

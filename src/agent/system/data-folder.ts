@@ -3,7 +3,8 @@ import { readFile, rm, writeFile } from 'node:fs/promises';
 import { homedir, hostname } from 'node:os';
 import { dirname, isAbsolute, join, resolve } from 'node:path';
 import { portSuffix } from '../../cluster/input/advertise.ts';
-import { LOCAL_PORTS } from '../../cluster/input/resolve.ts';
+import { DEFAULT_PORT, LOCAL_PORTS } from '../../cluster/input/resolve.ts';
+import { parseAddressParts } from '../../core/util/address.ts';
 import { invalidConfig } from '../../core/util/error-helpers.ts';
 import type { AgentLog } from '../log.ts';
 import type { Settings } from '../settings/table.ts';
@@ -65,7 +66,8 @@ export function verifyDataFolder(settings: FolderSettings): void {
   if (!hasFolder(settings)) return;
   try {
     const given = givenFolder(settings);
-    const folder = resolve(given ?? defaultFolder(settings.name ?? hostname(), settings.label));
+    const { port = DEFAULT_PORT } = parseAddressParts(settings.bind ?? '') ?? {};
+    const folder = resolve(given ?? defaultFolder(settings.name ?? hostname() + portSuffix(port), settings.label));
     let path = folder;
     while (!existsSync(path) && dirname(path) !== path) path = dirname(path);
     if (!statSync(path).isDirectory()) throw new Error(`${path} is no folder`);

@@ -32,8 +32,8 @@ prints the effective values and their sources.`,
   return command.action(async (flags: AgentFlags) => {
     // Import this lazily, because no other command needs the code of the agent and the library.
     const { verifiedSettings } = await import('../../agent/settings/verify.ts');
-    const read = () => verifiedSettings(sourcesOf(flags));
-    const settings = read();
+    const read = () => verifiedSettings(sourcesOf(flags), false);
+    const settings = verifiedSettings(sourcesOf(flags), flags.dev !== true);
     if (settings.problems.length > 0) {
       for (const warning of settings.warnings) warn(warning);
       for (const problem of settings.problems) complain(problem);
