@@ -1,7 +1,7 @@
 // Line plots as SVG. The page around them styles the classes `axis`, `a` and `b`.
 
 export const WIDTH = 760;
-export const NARROW_WIDTH = 360;
+export const NARROW_WIDTH = 320;
 export const HEIGHT = 260;
 const TOP = 30;
 const LINE_HEIGHT = 18;
@@ -62,7 +62,7 @@ export function plot(
   for (const [i, { style, label, points }] of lines.entries()) {
     const corners = points.map(([px, py]) => `${x(px)} ${y(py)}`);
     if (corners.length > 0) parts.push(`<path class="${style}" d="M${corners.join('L')}"/>`);
-    const left = xTo - (lines.length - i) * LEGEND_WIDTH;
+    const left = xTo - (lines.length - i) * Math.min(LEGEND_WIDTH, xTo / lines.length);
     if (label)
       parts.push(
         `<path class="${style}" d="M${left} ${legendTop + 10}h23"/>`,
