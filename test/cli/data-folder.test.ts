@@ -244,10 +244,12 @@ it('`config check` refuses a default folder that cannot be made, which --dev doe
 });
 
 it('a reload works while the data folder cannot be written', async () => {
-  await start(...NAMED);
+  const { program } = await start(...NAMED);
   rmSync(join(home, '.local'), { recursive: true, maxRetries: 5 });
   writeFileSync(join(home, '.local'), '');
-  expect(await machine.run(['reload'])).toMatchObject({ code: 0 });
+  program.signal('SIGHUP');
+  await program.until(/settings (reloaded|stay)/);
+  expect(program.output).toContain('settings reloaded');
 });
 
 it('an agent that cannot make its folder does not start, and names the flag', async () => {

@@ -64,8 +64,8 @@ export async function claimDataFolder(
 /** Throws when the agent could not make its folder, or could not write to a default one. */
 export function verifyDataFolder(settings: FolderSettings): void {
   if (!hasFolder(settings)) return;
+  const given = givenFolder(settings);
   try {
-    const given = givenFolder(settings);
     const { port = DEFAULT_PORT } = parseAddressParts(settings.bind ?? '') ?? {};
     const folder = resolve(given ?? defaultFolder(settings.name ?? hostname() + portSuffix(port), settings.label));
     let path = folder;
@@ -73,7 +73,8 @@ export function verifyDataFolder(settings: FolderSettings): void {
     if (!statSync(path).isDirectory()) throw new Error(`${path} is no folder`);
     if (path !== folder || given === undefined) accessSync(path, constants.W_OK);
   } catch (error) {
-    throw unusable((error as Error).message);
+    const { message } = error as Error;
+    throw unusable(given === undefined ? `the default folder needs a writable home (${message})` : message);
   }
 }
 

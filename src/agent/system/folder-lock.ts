@@ -41,22 +41,28 @@ async function takeSocket(folder: string, id: string, server: Server): Promise<b
   const link = fitsSocket(resolve(folder, draft, id)) ? undefined : join(tmpdir(), `hearsay-${id}`);
   try {
     if (link) await symlink(resolve(folder), link);
+    // Ask first, because on a full disk the next steps fail.
+    if (await isHeld(link ?? folder)) return false;
     await mkdir(join(folder, draft));
     // Whoever may write to the folder may test the lock, and remove it after a crash.
     await chmod(join(folder, draft), (await stat(folder)).mode);
     await once(server.listen({ path: resolve(link ?? folder, draft, id), writableAll: true }), 'listening');
-    while (!(await moveIn(join(folder, draft), join(folder, LOCK)))) {
-      for (const other of await readdir(join(folder, LOCK)).catch(noneIfMissing)) {
-        if (await answers(resolve(link ?? folder, LOCK, other))) return false;
-        // No name is used twice, so this cannot remove the socket of a process that has moved in meanwhile.
-        await rm(join(folder, LOCK, other), { force: true });
-      }
-    }
+    while (!(await moveIn(join(folder, draft), join(folder, LOCK)))) if (await isHeld(link ?? folder)) return false;
     return true;
   } finally {
     await rm(join(folder, draft), { recursive: true, force: true });
     if (link) await rm(link, { force: true });
   }
+}
+
+/** Removes the socket of a process that has ended. */
+async function isHeld(folder: string): Promise<boolean> {
+  for (const other of await readdir(join(folder, LOCK)).catch(noneIfMissing)) {
+    if (await answers(resolve(folder, LOCK, other))) return true;
+    // No name is used twice, so this cannot remove the socket of a process that has moved in meanwhile.
+    await rm(join(folder, LOCK, other), { force: true });
+  }
+  return false;
 }
 
 function moveIn(draft: string, lock: string): Promise<boolean> {

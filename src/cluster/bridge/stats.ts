@@ -97,7 +97,10 @@ export function statsOfEngine(
   };
 }
 
-/** Merges the counters of the application's thread (`own`) into the engine's statistics, omitting undefined ones. */
+/**
+ * Merges the counters of the application's thread (`own`) into the engine's statistics, omitting undefined ones.
+ * @internal
+ */
 export async function withOwnStats(
   ofRuntime: Promise<ClusterStats>,
   own: {

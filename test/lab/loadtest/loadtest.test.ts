@@ -188,7 +188,7 @@ describe('a simulated load test', () => {
     expect(problemOf({ ...report, verdictsExpected: 0 })).toBe('in the end, not all nodes see exactly the live ones');
     expect(problemOf(report)).toBe('144 dead declarations are missing');
     const html = pageOf(report);
-    expect(html).toContain('<p class="bad">144 dead declarations are missing.</p>');
+    expect(html).toContain('<p class="bad">Failed: 144 dead declarations are missing.</p>');
     expect(html).toContain('<td>36; 40</td>');
   });
 
