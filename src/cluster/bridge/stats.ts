@@ -60,7 +60,7 @@ export interface ClusterStats {
   readonly shards?: readonly ShardStats[];
   /** One entry for each name of jobs that this member has submitted to, or works on. Absent if there is none. */
   readonly jobs?: readonly JobStats[];
-  /** @internal The names of jobs whose metrics are 0 while `jobs` lacks them. */
+  /** The first 100 names that the program has passed to jobs(), used or not. Absent before the first call. */
   readonly jobNames?: readonly string[];
   /**
    * One entry for each open map, including the maps that the registry and the shards use. Absent when no map is open.
@@ -97,10 +97,7 @@ export function statsOfEngine(
   };
 }
 
-/**
- * Merges the counters of the application's thread (`own`) into the engine's statistics, omitting undefined ones.
- * @internal
- */
+/** Merges the counters of the application's thread (`own`) into the engine's statistics, omitting undefined ones. */
 export async function withOwnStats(
   ofRuntime: Promise<ClusterStats>,
   own: {
