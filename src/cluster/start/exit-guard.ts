@@ -1,11 +1,9 @@
-// Lets members hand their state over before a signal or an uncaught error ends the process. A listener for these events
+// Lets members hand their state over before a signal ends the process. A listener for a signal
 // changes how a process ends, and libraries such as signal-exit act only when theirs is the only one. So ours exists
 // only while there is no other.
 import type { Cluster as NodeCluster, Worker } from 'node:cluster';
 import nodeModule from 'node:module';
 import { constants } from 'node:os';
-import { inspect } from 'node:util';
-import { rethrow } from '../../core/util/error-helpers.ts';
 import { atNextTurn } from '../bridge/system-clock.ts';
 import { finishWrites } from './last-writes.ts';
 
@@ -13,7 +11,7 @@ import { finishWrites } from './last-writes.ts';
 export const COPY_MS = 250;
 
 type Handover = () => Promise<unknown>;
-type Cause = 'SIGHUP' | 'SIGINT' | 'SIGTERM' | 'uncaughtException';
+type Cause = 'SIGHUP' | 'SIGINT' | 'SIGTERM';
 
 /** On the global object, because the listeners of two copies of this module would take each other for the program's. */
 const GUARD = Symbol.for('hearsay.exitGuard');
@@ -33,11 +31,8 @@ export const handOverAll = (): Promise<unknown> => guard().handOver();
 
 class ExitGuard {
   readonly #handovers = new Set<Handover>();
-  readonly #listeners = new Map<Cause, (error: unknown) => void>(
-    (['SIGHUP', 'SIGINT', 'SIGTERM', 'uncaughtException'] as const).map((cause) => [
-      cause,
-      (error) => this.#onCause(cause, error),
-    ]),
+  readonly #listeners = new Map<Cause, () => void>(
+    (['SIGHUP', 'SIGINT', 'SIGTERM'] as const).map((cause) => [cause, () => this.#onCause(cause)]),
   );
   #stage: 'watching' | 'handing over' | 'done' = 'watching';
   #beganMs = 0;
@@ -82,7 +77,7 @@ class ExitGuard {
     if (this.#listeners.has(event)) process.nextTick(this.#update);
   };
 
-  #onCause(cause: Cause, error: unknown): void {
+  #onCause(cause: Cause): void {
     // The program has added its listener in this very tick.
     if (emitter.listenerCount(cause) > 1) return;
     if (this.#stage === 'watching') {
@@ -97,29 +92,20 @@ class ExitGuard {
       process.on('exit', () => {
         if (this.#stage !== 'handing over') return;
         this.retire();
-        if (cause !== 'uncaughtException') dieOf(cause);
-        process.stderr.write(`${inspect(error)}\n`);
-        process.exitCode = 1;
+        dieOf(cause);
       });
       void this.handOver().then(() => {
         clearInterval(timer);
-        this.#end(cause, error);
+        this.#end(cause);
       });
-    } else if (cause === 'SIGINT' && performance.now() - this.#beganMs > COPY_MS) this.#end(cause, error);
+    } else if (cause === 'SIGINT' && performance.now() - this.#beganMs > COPY_MS) this.#end(cause);
   }
 
-  #end(cause: Cause, error: unknown): void {
+  #end(cause: Cause): void {
     // Node prints a warning, such as that of lost state, only in the next tick.
     atNextTurn(() => {
       this.retire();
-      if (cause !== 'uncaughtException') dieOf(cause);
-      // The monitors have seen this error already, and would see it again when it is rethrown.
-      process.removeAllListeners('uncaughtExceptionMonitor');
-      // Raise the error as a rejection if possible. Node then prints the program's source line, and after a throw ours.
-      if (error instanceof Error && process.listenerCount('unhandledRejection') === 0) {
-        void Promise.reject(error);
-        atNextTurn(() => rethrow(error));
-      } else rethrow(error);
+      dieOf(cause);
     });
   }
 }

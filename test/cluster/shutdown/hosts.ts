@@ -15,7 +15,7 @@ function counting(end) {
     const counters = actors(scene.witness, 'counters', COUNTERS);
     await counters.shards.settled();
     const add = (_, i) => counters.get(`${i}`, { timeoutMs: 60_000 }).add();
-    const addAll = async () => [...new Set(await Promise.all(Array.from({ length: 100 }, add)))];
+    const addAll = async () => [...new Set(await Promise.all(Array.from({ length: 100 }, add)))].sort();
     await addAll();
     await end(scene);
     const code = await scene.program.ended();
@@ -41,15 +41,15 @@ export const HOST_ROWS: Row[] = [
     [`http.createServer().listen(Number(cluster.self.address.split(':')[1]), '127.0.0.1')`, 'Error: listen EADDRINUSE'],
   ].flatMap(([fault, error]) =>
     ['', 'cluster.shutdownOnSignals();'].map((call) => ({
-      name: `a host hands its actors over, and then dies of ${error} ${call}`,
+      name: `a host dies of ${error} ${call}`,
       program: `${HOST} ${call} cluster.on('message', () => { ${fault} });`,
       observe: message,
-      expected: [[2], 1, error],
+      expected: [[1, 2], 1, error],
     })),
   ),
   {
-    name: 'an exit of the program during the handover does not hide the error',
-    program: `${HOST}
+    name: 'no callback runs after an uncaught error, also beside node:domain',
+    program: `await import('node:domain'); ${HOST}
       cluster.on('message', () => {
         setImmediate(() => process.exit(0));
         throw new TypeError('broken');
@@ -66,7 +66,7 @@ export const HOST_ROWS: Row[] = [
       process.on('uncaughtExceptionMonitor', () => log('own'));
       cluster.on('message', () => { throw new TypeError('broken'); });`,
     observe: message,
-    expected: [[2], 1, 'own', 'TypeError: broken'],
+    expected: [[1, 2], 1, 'own', 'TypeError: broken'],
   },
   ...[
     ['SIGTERM', ''],
@@ -125,6 +125,6 @@ export const HOST_ROWS: Row[] = [
       await cluster.stop();
       count();`,
     observe: async (scene) => scene.program.output,
-    expected: '0,0\n1,1\n0,0\nready\n',
+    expected: '0,0\n1,0\n0,0\nready\n',
   },
 ];

@@ -205,15 +205,15 @@ export const WORK_ROWS: Row[] = [
     observe: (scene) => scene.ending(),
     expected: clean('ERR_CLUSTER_STOPPED', expect.stringMatching(STOPPED)),
   },
-  {
-    name: "the program's own late error is printed, the member leaves, and the exit code is 1",
-    program: 'cluster.shutdownOnSignals({ close: [pool.end, () => void pool.query(), () => sleep(100)] });',
+  ...['', "await import('node:domain');"].map((load) => ({
+    name: `the program's own late error is printed, the member leaves, and the exit code is 1 ${load}`,
+    program: `${load} cluster.shutdownOnSignals({ close: [pool.end, () => void pool.query(), () => sleep(100)] });`,
     observe: (scene) => scene.ending(),
     expected: {
       ...clean('pool ended', 'hearsay: the program has failed during the end of this node: Error: the pool has ended'),
       code: 1,
     },
-  },
+  })),
   {
     name: "after the program's own listener for uncaught errors has gone, a further error ends no shutdown",
     program: `

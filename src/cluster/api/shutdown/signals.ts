@@ -113,7 +113,6 @@ class ProcessExit {
     const warn = failureWarner(print);
     // Node reports an unhandled rejection here too. The call that a stopped member refuses is no fault of the program.
     const onError = (error: unknown): void => {
-      if (process.listenerCount('uncaughtException') > 1) return;
       warn('the program', error);
       if (!isRefusal(error)) process.exitCode = 1;
     };
