@@ -352,6 +352,7 @@ function unpackDebian(name, program, libraries = '') {
 
 function prepareNodeTools() {
   if (`${process.platform}-${process.arch}` !== 'linux-x64') throw new Unavailable('it needs Linux on x64', false);
+  findProgram('script', 'bsdutils');
   return { NODE_TOOLS: installPackages('node-tools') };
 }
 

@@ -40,7 +40,6 @@ import { watchServers } from './api/shutdown/entry.ts';
 import { lateCall } from './api/shutdown/late-calls.ts';
 import { type EndingNode, leave, shutDown } from './api/shutdown/shutdown.ts';
 import { LEAVE_MS, leaveArguments, type ShutdownOptions, shutdownArguments } from './api/shutdown/shutdown-options.ts';
-import { exitOnSignals } from './api/shutdown/signals.ts';
 import {
   type FlushOptions,
   flushSignal,
@@ -59,6 +58,7 @@ import { systemClock } from './bridge/system-clock.ts';
 import type { ClusterEvent, ClusterEventMap } from './events/events.ts';
 import { logStart } from './events/log-lines.ts';
 import { type Logger, type PartialLogger, readableLogger, silentLogger } from './events/logger.ts';
+import { processEnd } from './exit/process-end.ts';
 import {
   booleanArgument,
   dataArgument,
@@ -80,7 +80,6 @@ import { OwnMeta } from './members/own-meta.ts';
 import type { ClusterOptions, ClusterSettings } from './options.ts';
 import { ClusterParts } from './parts.ts';
 import type { Seeds } from './seeds/lookup.ts';
-import { beforeExit } from './start/exit-guard.ts';
 import { noteStart } from './start/repeated-start.ts';
 import { startRuntime, withFreeName } from './start/start-runtime.ts';
 
@@ -185,7 +184,6 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
     const openMaps = () =>
       new MapPort(parts.requireBridge(), Math.floor(Math.random() * 2 ** 32), parts.clock, parts.warn);
     parts.features = { ...largeParts, openMaps };
-    parts.shards.beforeExit = beforeExit;
     cluster.#snapshot = new MemberSnapshot(cluster.name, () => cluster.#parts.bridge?.afterWork?.());
     if (signal?.aborted) {
       await cluster.stop();
@@ -629,7 +627,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
    */
   shutdownOnSignals(options: ShutdownOptions = {}): () => void {
     watchServers(shutdownArguments(options, this).closables);
-    return exitOnSignals(this, () => this.shutdown(options));
+    return processEnd().onSignals(this, () => this.shutdown(options));
   }
 
   /**

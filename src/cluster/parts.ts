@@ -37,8 +37,8 @@ import { Dispatch, type Emitter, perMessage, type TopicBatch } from './events/di
 import { EventBatcher } from './events/event-batcher.ts';
 import { LinkLane } from './events/link-lane.ts';
 import { type Logger, type Warn, warn } from './events/logger.ts';
+import { processEnd } from './exit/process-end.ts';
 import type { ClusterSettings } from './options.ts';
-import { sendAtExit } from './start/last-writes.ts';
 
 /** The lanes of the messages that arrive on links. They follow those of the engine's events. */
 const LINK_LANE = LANE.program + 1;
@@ -275,12 +275,13 @@ export class ClusterParts {
     return this.sendQueue.send(target, bytes, false, hasTopic);
   }
 
-  /** Makes the exit of the process send what stop() would send. */
+  /** Makes the exit of the process send what stop() would send, and the state of shards. */
   watchExit(): void {
-    this.#forgetExit = sendAtExit(() => {
-      this.shards.announceEnd();
+    this.shards.beforeSignal = (handover) => processEnd().beforeSignal(handover);
+    this.#forgetExit = processEnd().atExit((isCrash) => {
+      const deposits = this.shards.exit(isCrash);
       this.#sendLast();
-      return this.bridge?.exiting?.();
+      return this.bridge?.exiting?.(deposits);
     });
   }
 

@@ -50,7 +50,7 @@ export function orderComplaints(path: string, text: string): string[] {
 }
 
 const ENGINE_THREAD = /^src\/cluster\/runtime\//;
-const PROGRAM_THREAD = /^src\/cluster\/(?:cluster\.ts|(?:api|events|start|leaf)\/)/;
+const PROGRAM_THREAD = /^src\/cluster\/(?:cluster\.ts|(?:api|events|exit|start|leaf)\/)/;
 /** It runs the engine on the program's thread. */
 const INLINE_BRIDGE = 'src/cluster/start/inline-bridge.ts';
 

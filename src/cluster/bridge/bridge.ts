@@ -5,6 +5,7 @@ import type { GossipEvent, MemberInfo } from '../../core/protocol/base/types.ts'
 import type { ErrorCode, WarningCode } from '../../core/util/errors.ts';
 import type { LayerCaller } from '../../features/layers/call.ts';
 import type { MapCommand } from '../../features/layers/maps.ts';
+import type { Deposit } from '../../features/shards/deposits.ts';
 import type { LogLevel } from '../events/logger.ts';
 import type { SharedArenas } from '../members/shared-table.ts';
 import type { SourceResult } from '../seeds/lookup.ts';
@@ -75,8 +76,8 @@ export interface RuntimeCommands {
     answer: KeyRotation;
   };
   surveyKeys: { args: []; answer: KeySurvey };
-  /** Sends what the engine still holds, and answers when the writes of maps have arrived, or after a short time. */
-  sendLast: { args: []; answer: undefined };
+  /** Sends what the engine still holds, and the state of shards. Answers when it has arrived, or was given up. */
+  sendLast: { args: [deposits: readonly Deposit[]]; answer: undefined };
   stop: { args: []; answer: undefined };
 }
 export type RuntimeCommandName = keyof RuntimeCommands;
@@ -129,7 +130,7 @@ export interface Bridge {
   /** Commands of the replicated maps. Their results are events. */
   driveMaps(commands: readonly MapCommand[]): void;
   /** Runs `sendLast` while the process exits. An engine on another thread sets the returned flag when it is done. */
-  exiting?(): Int32Array | undefined;
+  exiting?(deposits: readonly Deposit[]): Int32Array | undefined;
   /** True when the engine runs on the program's thread, so that an exit cannot wait for it. */
   readonly isInline?: boolean;
   /** Calls `run` when the command `barrier` would answer. */
@@ -171,8 +172,8 @@ export type ToWorker =
   | { readonly kind: 'peerLinks'; readonly commands: readonly LinkCommand[] }
   | { readonly kind: 'maps'; readonly commands: readonly MapCommand[] }
   | { readonly kind: 'found'; readonly id: number; readonly result: SourceResult }
-  /** The program's thread blocks until `done` is set (last-writes.ts). */
-  | { readonly kind: 'exiting'; readonly done: Int32Array }
+  /** The program's thread blocks until `done` is set (process-end.ts). */
+  | { readonly kind: 'exiting'; readonly deposits: readonly Deposit[]; readonly done: Int32Array }
   | { readonly kind: 'taken' }
   | { readonly kind: 'recovered' };
 

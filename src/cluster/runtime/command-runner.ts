@@ -1,3 +1,4 @@
+import type { Calls } from '../../core/calls/calls.ts';
 import type { LeaseRequest } from '../../core/calls/lease-port.ts';
 import { JOINS_AT_A_TIME, type JoinOutcome, type ResolvedSeeds } from '../../core/driver/seed-watch.ts';
 import type { GossipEvent } from '../../core/protocol/base/types.ts';
@@ -19,6 +20,7 @@ import { maps } from '../../features/layers/maps.ts';
 import { isFullyEncrypted } from '../../features/layers/messages/key-steps.ts';
 import { messages, type Unicast } from '../../features/layers/messages/messages.ts';
 import { topics } from '../../features/layers/topics/index.ts';
+import { sendDeposits } from '../../features/shards/deposits.ts';
 import { stopped } from '../bridge/abort.ts';
 import { layerCallerOf, type RuntimeCommandName, type RuntimeCommands } from '../bridge/bridge.ts';
 import { checkBroadcast, checkLeafMessage, checkTopicMessage, deliveryOf } from '../bridge/delivery.ts';
@@ -55,6 +57,7 @@ export interface CommandDriver {
   resolve(seeds: readonly string[]): Promise<ResolvedSeeds>;
   renewLeases(request: LeaseRequest): void;
   hasEnded(name: string): Promise<boolean>;
+  lastCalls(): Calls;
   watchGaps(): void;
   stats(): ClusterStats;
   /** The node is about to leave, so it stops reconnecting to failed members and seeds. */
@@ -300,7 +303,9 @@ export class CommandRunner {
       throw new HearsayError('ERR_KEY_NOT_FOUND', `keys.change: this node has no key ${key}; add the key first`);
     },
     surveyKeys: async () => surveyKeys(this.#keyPort()),
-    sendLast: async () => void (await this.#sendLast()),
+    sendLast: async (deposits) => {
+      await Promise.all([this.#sendLast(), sendDeposits(this.#driver.lastCalls(), this.#driver.clock, deposits)]);
+    },
     stop: async () => {
       const pushed = this.#sendLast();
       if (pushed) await pushed;

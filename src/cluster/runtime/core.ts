@@ -76,6 +76,7 @@ export class RuntimeCore {
       turn: (step) => driver.turn(step),
       renewLeases: (request) => driver.renewLeases(request),
       hasEnded: (name) => driver.hasEnded(name),
+      lastCalls: () => driver.lastCalls(),
       watchGaps: () => this.#absences.watch(),
       stats: () => this.#stats(),
       leaving: () => {

@@ -13,6 +13,7 @@ import { nodeCipher, systemNonces } from '../../core/wire/crypto.ts';
 import { Keyring } from '../../core/wire/keyring.ts';
 import type { LinkKeys } from '../../core/wire/link.ts';
 import type { MapCommand } from '../../features/layers/maps.ts';
+import type { Deposit } from '../../features/shards/deposits.ts';
 import { stopped } from '../bridge/abort.ts';
 import type {
   Bridge,
@@ -207,10 +208,10 @@ export class WorkerBridge implements Bridge {
     if (!this.#closing) this.#port.postMessage((packSends(commands) ?? { kind: 'maps', commands }) satisfies ToWorker);
   }
 
-  exiting(): Int32Array | undefined {
+  exiting(deposits: readonly Deposit[]): Int32Array | undefined {
     if (this.#closing) return undefined;
     const done = new Int32Array(new SharedArrayBuffer(4));
-    this.#port.postMessage({ kind: 'exiting', done } satisfies ToWorker);
+    this.#port.postMessage({ kind: 'exiting', deposits, done } satisfies ToWorker);
     return done;
   }
 

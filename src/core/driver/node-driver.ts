@@ -1,3 +1,4 @@
+import type { Calls } from '../calls/calls.ts';
 import type { LeaseRequest } from '../calls/lease-port.ts';
 import type { LinkMessage } from '../protocol/base/types.ts';
 import type { GossipEngine } from '../protocol/engine.ts';
@@ -7,6 +8,7 @@ import type { Address } from '../util/address.ts';
 import { LINK } from '../wire/link.ts';
 import { AcceptedStream } from './accepted-stream.ts';
 import { CrashWatch, hasEnded } from './crash-watch.ts';
+import { EngineCalls } from './links/engine-calls.ts';
 import { LayerLinks } from './links/layer-links.ts';
 import { LeaseProbes } from './links/lease-probes.ts';
 import { type LinkOwner, PeerLinks } from './links/peer-links.ts';
@@ -99,6 +101,11 @@ export class NodeDriver {
   async hasEnded(name: string): Promise<boolean> {
     const member = this.engine.member(name);
     return this.watchesForCrashes && member !== undefined && hasEnded(this.#streams, member.address);
+  }
+
+  /** Opens calls to other members' programs on the engine's thread, for a process that exits. They are never stopped. */
+  lastCalls(): Calls {
+    return new EngineCalls(this.engine, this.#world, LINK.program, () => undefined).calls;
   }
 
   /** Calls the engine, then does what it asks for. */

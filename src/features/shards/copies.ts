@@ -29,6 +29,8 @@ const SERIES_MS = 20_000;
 const FAILURES_MAX = 3;
 /** A task that has run for this long resets its count of consecutive failures, ms. */
 const TASK_WORKED_MS = 300_000;
+/** State that has come from a crash does not survive another one within this time, ms. */
+const CRASH_MS = 60_000;
 
 /** The callbacks of a host. With `isTask`, the promise of `gain` settles when the task ends, not when the shard opens. */
 export type Callbacks = Pick<FencedOptions, 'answer' | 'lose' | 'merge' | 'onLoss'> &
@@ -57,6 +59,7 @@ interface Activation {
   /** The batch that new calls join. */
   batch: CopyBatch;
   hasAnswered: boolean;
+  isLoseCalled: boolean;
   /**
    * Set while a handoff waits for running calls: the time at which that wait began. Nested calls carry it as their
    * priority (see Nesting).
@@ -97,6 +100,8 @@ export class Copy {
   isStaying = false;
   /** The number of backoffs after refused handoffs so far. Each one doubles the length of the next, up to a limit. */
   stays = 0;
+  /** When a process that held this state last crashed. */
+  crashedMs = Number.NEGATIVE_INFINITY;
 
   constructor(id: number, epoch: Epoch, lineage: Lineage, state: Uint8Array | undefined) {
     this.id = id;
@@ -183,6 +188,12 @@ export class Copies {
     return this.#versions.get(id) ?? 0;
   }
 
+  /** The time since a process that held this state has crashed, ms; undefined unless that was recent. */
+  sinceCrashMs({ crashedMs }: Copy): number | undefined {
+    const ms = Math.floor(this.#context.clock.now() - crashedMs);
+    return ms < CRASH_MS ? ms : undefined;
+  }
+
   /** Stores a copy and increments the shard's version(). Also call it after merging another copy into this one. */
   put(copy: Copy): void {
     this.#copies.set(copy.id, copy);
@@ -205,9 +216,9 @@ export class Copies {
   }
 
   /** Discards the copy's state and reports the loss. The copy itself is kept. */
-  loseState(copy: Copy): void {
+  loseState(copy: Copy, reason: ShardLoss['reason'] = 'fault'): void {
     if (this.#callbacks.isTask) this.#context.counters.dropped++;
-    else this.reportLoss({ id: copy.id, reason: 'fault', state: copy.state });
+    else this.reportLoss({ id: copy.id, reason, state: copy.state });
     copy.state = undefined;
     copy.isStateLost = true;
   }
@@ -287,6 +298,7 @@ export class Copies {
       value: undefined,
       batch: new CopyBatch(),
       hasAnswered: false,
+      isLoseCalled: false,
       priority: undefined,
     };
     const abandon = (): void => {
@@ -361,6 +373,7 @@ export class Copies {
     if (!this.has(copy)) return;
     try {
       const { lose, isTask } = this.#callbacks;
+      activation.isLoseCalled = true;
       copy.state = bytesIn(await this.#within(CALLBACK_MS, isTask ? activation.value : lose?.(activation.value)));
     } catch (error) {
       this.#fault(copy, this.#callbacks.isTask ? 'the task' : 'lose', error);
@@ -368,6 +381,23 @@ export class Copies {
     }
     copy.phase = 'packed';
     copy.activation = undefined;
+  }
+
+  /** Like close(), in a process that exits. It waits neither for running calls nor for a promise of `lose`. */
+  closeAtExit(copy: Copy): void {
+    const { activation } = copy;
+    const { lose } = this.#callbacks;
+    if (!lose || !activation || copy.phase === 'opening') return;
+    activation.abort.abort();
+    if (!this.has(copy)) return;
+    try {
+      const state = activation.isLoseCalled ? undefined : lose(activation.value);
+      if (activation.isLoseCalled || isThenable(state)) this.loseState(copy, 'exit');
+      else copy.state = bytesIn(state);
+    } catch (error) {
+      this.#fault(copy, 'lose', error);
+      this.loseState(copy);
+    }
   }
 
   /** Calls the program's `merge` callback. Resolves with undefined if there is no such callback or if it fails. */

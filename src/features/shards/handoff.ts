@@ -1,8 +1,9 @@
 import { backoffMs } from '../../core/util/backoff.ts';
 import type { Context } from './context.ts';
 import { type Copies, type Copy, RETRY_MS } from './copies.ts';
+import { DEPOSIT_HOSTS, type Deposit } from './deposits.ts';
 import type { Host } from './hosts.ts';
-import { isOfferReply, type Offer, type OfferOutcome, SHARD_STATE_BYTES_MAX } from './messages.ts';
+import { encodeControl, isOfferReply, type Offer, type OfferOutcome, SHARD_STATE_BYTES_MAX } from './messages.ts';
 import type { Presence } from './presence.ts';
 import { CONDITION, Receiver } from './receiver.ts';
 
@@ -128,6 +129,18 @@ export class Handoffs {
         else this.#copies.onChange(copy.id);
       }
     }
+  }
+
+  /** Prepares the last offers of a closed copy, when the process exits. They are in doubt, so a claim opens the shard. */
+  depositOf(copy: Copy): Deposit | undefined {
+    const { encodedName, record, hosts, port } = this.#context;
+    if (!copy.state) return undefined;
+    const others = [...hosts.view.ranking(copy.id)].filter(({ name }) => name !== port.node);
+    const offers = others.slice(0, DEPOSIT_HOSTS).map(({ name, life }) => ({
+      to: name,
+      head: encodeControl(encodedName, record, this.#offerOf(copy, life, true)),
+    }));
+    return { state: copy.state, offers };
   }
 
   #next(receiver: Receiver): Copy | undefined {
@@ -256,6 +269,22 @@ export class Handoffs {
     return mustLeave;
   }
 
+  #offerOf(copy: Copy, bootId: number, isDoubt: boolean): Offer {
+    const { id, state, lineage, epoch } = copy;
+    return {
+      what: 'offer',
+      serial: ++this.#serial,
+      life: bootId,
+      id,
+      epoch: isDoubt ? epoch : [epoch[0], epoch[1] + 1],
+      lineage,
+      generation: this.#presence.generation,
+      hasState: !!state,
+      isDoubt,
+      sinceCrashMs: this.#copies.sinceCrashMs(copy),
+    };
+  }
+
   /**
    * Offers a copy to the receiver. An offer that may have arrived but got no reply is repeated. Resolves with undefined
    * when we give up without a reply. It is then unknown whether the receiver has the shard, until a claim asks all
@@ -264,21 +293,8 @@ export class Handoffs {
   async #offer(copy: Copy, receiver: Receiver): Promise<OfferOutcome | undefined> {
     const context = this.#context;
     const { name, life: bootId } = receiver.host;
-    const { id, state, lineage, isSuspended: isDoubt } = copy;
-    const epoch = isDoubt ? copy.epoch : ([copy.epoch[0], copy.epoch[1] + 1] as const);
-    const { generation } = this.#presence;
-    const serial = ++this.#serial;
-    const offer: Offer = {
-      what: 'offer',
-      serial,
-      life: bootId,
-      id,
-      epoch,
-      lineage,
-      generation,
-      hasState: !!state,
-      isDoubt,
-    };
+    const { state, isSuspended: isDoubt } = copy;
+    const offer = this.#offerOf(copy, bootId, isDoubt);
     const sentMs = context.clock.now();
     const isGivenUp = (): boolean =>
       !receiver.isIn(context.hosts.view) ||

@@ -258,7 +258,7 @@ export class HostList {
     const nowMs = port.clock.now();
     const before = this.#view.host(name) && this.#view.all;
     const known = this.#departures.get(name) ?? { atMs: nowMs, before, hasEnded: false };
-    const hasEnded = known.hasEnded || isReplaced || port.absence(name) === 'ended';
+    const hasEnded = known.hasEnded || isReplaced || host.ended === 1 || port.absence(name) === 'ended';
     const departure = { ...known, host, hasEnded };
     this.#departures.set(name, departure);
     if (!mayServe(departure)) this.#silent.delete(name);

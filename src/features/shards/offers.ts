@@ -49,28 +49,32 @@ export class Offers {
     if (last && offer.serial <= last.serial)
       return offer.serial === last.serial ? last.outcome : Promise.resolve('refused');
     // Copy the state, because it is a view that would keep a whole received buffer, with many other messages, alive.
-    const outcome = this.#judge(offer, offer.hasState ? state.slice() : undefined);
+    const outcome = this.#judge(sender, offer, offer.hasState ? state.slice() : undefined);
     known.byId.set(offer.id, { serial: offer.serial, outcome });
     return outcome;
   }
 
-  async #judge(offer: Offer, state: Uint8Array | undefined): Promise<OfferOutcome> {
+  async #judge(sender: HostRecord, offer: Offer, state: Uint8Array | undefined): Promise<OfferOutcome> {
     const context = this.#context;
     const copies = this.#copies;
     const presence = this.#presence;
-    const { id, epoch, isDoubt, lineage, generation } = offer;
+    const { id, epoch, isDoubt, lineage, generation, sinceCrashMs = Number.POSITIVE_INFINITY } = offer;
+    const crashedMs = context.clock.now() - sinceCrashMs;
     // An offer is late if its generation is older than the latest that we know of. Since then, the sender may have
     // given up on the offer, and resumed serving its copy of the shard through a newer claim (see Claims).
     const isLate = generation < presence.generation;
     presence.learn(Math.max(generation, epoch[0]));
-    if (context.isDraining || context.isStopped || presence.isHolding) return 'refused';
+    // A process that exits cannot repeat its offer, which may have waited here for the end of a blocked event loop.
+    if (context.isDraining || context.isStopped || (presence.isHolding && !sender.ended)) return 'refused';
     if (!isDoubt && (isLate || !this.#port.mayServe())) return 'refused';
     const own = copies.get(id);
     if (own) {
       if (own.isBusy || (own.isSuspended && own.phase !== 'doubt')) return 'refused';
+      own.crashedMs = Math.max(own.crashedMs, crashedMs);
       if (!(await copies.work(own, () => this.#reconcile(own, { epoch, lineage, isDoubt }, state)))) return 'refused';
     } else {
       const copy = new Copy(id, epoch, lineage, state);
+      copy.crashedMs = crashedMs;
       copies.put(copy);
       if (isDoubt) copies.suspend(copy);
       else if (!(await copies.work(copy, () => copies.open(copy)))) {

@@ -12,7 +12,7 @@ export type ShardAnswer = Uint8Array | string | number | undefined | void;
 export interface ShardGain {
   /** From 0 to `count - 1`. Always 0 for a singleton. */
   readonly id: number;
-  /** What `lose` returned at the previous owner. undefined for a new shard, and after a crash. */
+  /** What `lose` returned at the previous owner. undefined for a new shard, and when the state was lost. */
   readonly state: Uint8Array | undefined;
   /**
    * Aborts when this host gives up the shard: before `lose` is called, or when the shard is dropped without `lose`.
@@ -85,9 +85,10 @@ export interface ShardLoss {
   /**
    * Why the state was discarded. 'conflict': another copy of the shard has won. 'lastHost' and 'timeout': this host was
    * handing over its shards, and no other host took this one. 'fault': `lose` failed, or returned too large a state.
+   * 'exit': the process exits and cannot await `lose`, or it crashes within a minute of the state's last crash.
    */
-  readonly reason: 'conflict' | 'lastHost' | 'timeout' | 'fault';
-  /** What `lose` returned; undefined when it failed. */
+  readonly reason: 'conflict' | 'lastHost' | 'timeout' | 'fault' | 'exit';
+  /** What `lose` returned; undefined when it failed or could not be awaited. */
   readonly state: Uint8Array | undefined;
 }
 
@@ -113,7 +114,10 @@ export interface SingletonOptions<S = unknown> {
   readonly gain?: ((gain: ShardGain) => Awaitable<S>) | undefined;
   /** Handles a call to a shard, and returns an answer of at most 1 MiB. Calls run concurrently. */
   readonly answer?: ((shard: S, call: ShardCall) => Awaitable<ShardAnswer>) | undefined;
-  /** Closes a shard after its last call, and returns its state for the next owner: at most 16 MiB. */
+  /**
+   * Closes a shard after its last call, and returns its state for the next owner: at most 16 MiB. When the process
+   * exits, it is called at once, and a promise is not awaited.
+   */
   // biome-ignore lint/suspicious/noConfusingVoidType: a function without `return` must be accepted
   readonly lose?: ((shard: S) => Awaitable<Uint8Array | string | undefined | void>) | undefined;
   /**

@@ -36,17 +36,26 @@ export const HOST_ROWS: Row[] = [
     expected: [[2], name],
   })),
   ...[
-    ["throw new TypeError('broken')", 'TypeError: broken'],
-    ["void Promise.reject(new Error('rejected'))", 'Error: rejected'],
-    [`http.createServer().listen(Number(cluster.self.address.split(':')[1]), '127.0.0.1')`, 'Error: listen EADDRINUSE'],
-  ].flatMap(([fault, error]) =>
-    ['', 'cluster.shutdownOnSignals();'].map((call) => ({
-      name: `a host dies of ${error} ${call}`,
-      program: `${HOST} ${call} cluster.on('message', () => { ${fault} });`,
-      observe: message,
-      expected: [[1, 2], 1, error],
-    })),
-  ),
+    ["throw new TypeError('broken')", '', 1, 'TypeError: broken'],
+    ["void Promise.reject(new Error('rejected'))", 'cluster.shutdownOnSignals();', 1, 'Error: rejected'],
+    ['process.exit(3)', '', 3],
+    ['process.kill(process.pid)', "process.on('SIGTERM', () => process.exit());", 0],
+  ].map(([end, before, ...ending]) => ({
+    name: `the actors of a host survive ${end} ${before}`,
+    program: `${HOST} ${before} cluster.on('message', () => { ${end} });`,
+    observe: message,
+    expected: [[2], ...ending],
+  })),
+  {
+    name: 'an exit of the program during the handover keeps the actors, and the signal',
+    program: `${HOST}
+      cluster.on('message', () => {
+        process.kill(process.pid);
+        setInterval(() => cluster.map('hearsay.shards').own.getJson('counters').stage === ${STAGE.draining} && process.exit(), 1);
+      });`,
+    observe: message,
+    expected: [[2], 'SIGTERM'],
+  },
   {
     name: 'no callback runs after an uncaught error, also beside node:domain',
     program: `await import('node:domain'); ${HOST}
@@ -59,14 +68,6 @@ export const HOST_ROWS: Row[] = [
       return [await program.ended(), program.output.match(/^TypeError: broken/gm)];
     },
     expected: [1, ['TypeError: broken']],
-  },
-  {
-    name: 'a monitor gets the error once',
-    program: `${HOST}
-      process.on('uncaughtExceptionMonitor', () => log('own'));
-      cluster.on('message', () => { throw new TypeError('broken'); });`,
-    observe: message,
-    expected: [[1, 2], 1, 'own', 'TypeError: broken'],
   },
   ...[
     ['SIGTERM', ''],

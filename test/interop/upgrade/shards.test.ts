@@ -1,5 +1,6 @@
 import { Cluster } from 'hearsay';
 import { expect, test } from 'vitest';
+import { runMember } from '../../cluster/losses/member.ts';
 import { bench } from '../helpers/harness.ts';
 import { released } from './last-release.ts';
 
@@ -52,3 +53,26 @@ test.each([1, 3])(
     await increment(++count);
   },
 );
+
+test('a host of the last release takes the state of a new host that crashes', { timeout: 120_000 }, async () => {
+  const old: Cluster = await released.Cluster.start({ name: 'old', bind: '127.0.0.1:0' });
+  cleanup.add(() => old.stop());
+  const callbacks = {
+    gain: ({ state }) => ({ count: state?.[0] ?? 0 }),
+    answer: (shard) => ++shard.count,
+    lose: ({ count }) => Uint8Array.of(count),
+  };
+  const crashing = runMember(
+    { name: 'new', seeds: [old.self.address] },
+    `await cluster.singleton('counter', { ${Object.entries(callbacks).map((entry) => entry.join(': '))} }).ready();
+    cluster.on('message', () => { throw new Error('broken'); });
+    log('ready');`,
+  );
+  await crashing.until('ready');
+  const counter = old.singleton('counter', callbacks);
+  await counter.settled();
+  expect(textOf(await counter.ask())).toBe('1');
+  await old.send('new', '');
+  expect(await crashing.ended()).toBe(1);
+  expect(textOf(await counter.ask('', { timeoutMs: 60_000 }))).toBe('2');
+});

@@ -8,6 +8,7 @@ import { AS_IS, MS, NUMBER } from '../../../core/util/options.ts';
 import type { MapOptions } from '../../../features/maps/map-options.ts';
 import { absentHandler } from '../../../features/shards/absent.ts';
 import type { Callbacks } from '../../../features/shards/copies.ts';
+import type { Deposit } from '../../../features/shards/deposits.ts';
 import type { Group } from '../../../features/shards/group.ts';
 import type { Groups } from '../../../features/shards/groups.ts';
 import { TAKEOVER_MS_MAX } from '../../../features/shards/host-list.ts';
@@ -65,8 +66,8 @@ type Warn = (code: WarningCode, fields: object, message: string) => void;
 
 /** Manages the shards and singletons of a Cluster. Their machinery is created only when the first one is opened. */
 export class ClusterShards {
-  /** Registers a handover that the process awaits before it ends. Undefined in a simulation, which has no process. */
-  beforeExit: ((handover: () => Promise<unknown>) => () => void) | undefined;
+  /** Registers a handover that a fatal signal has to wait for. Undefined in a simulation, which has no process. */
+  beforeSignal: ((handover: () => Promise<unknown>) => () => void) | undefined;
   readonly interceptors = new Interceptors();
   readonly #cluster: ShardsCluster;
   readonly #links: MemberCalls;
@@ -84,7 +85,7 @@ export class ClusterShards {
   readonly #stateful: ShardHost[] = [];
   /** The hosts of singletons with the default quorum, which counts them until they announce their end. */
   readonly #counted: ShardHost[] = [];
-  #forgetExit: (() => void) | undefined;
+  #forgetSignal: (() => void) | undefined;
 
   constructor(cluster: ShardsCluster, links: MemberCalls, clock: Clock, warn: Warn, groupsClass: () => typeof Groups) {
     this.#groupsClass = groupsClass;
@@ -171,13 +172,14 @@ export class ClusterShards {
       throw new HearsayError('ERR_STATE_LOST', `this node has left, and discarded the state of ${count} of its shards`);
   }
 
-  announceEnd(): void {
-    for (const host of this.#counted.splice(0)) void host.drain(undefined);
+  /** The process exits. Returns the state that the engine has to pass to other hosts. */
+  exit(isCrash: boolean): Deposit[] {
+    return this.#cluster.isStopped ? [] : this.#openGroups.flatMap(({ host }) => host?.exit(isCrash) ?? []);
   }
 
   stop(): void {
-    this.announceEnd();
-    this.#forgetExit?.();
+    for (const host of this.#counted) void host.drain(undefined);
+    this.#forgetSignal?.();
     this.#groups?.stop();
   }
 
@@ -236,7 +238,7 @@ export class ClusterShards {
       });
       if (lose) this.#stateful.push(host);
       if (isCounted) this.#counted.push(host);
-      if (lose || isCounted) this.#forgetExit ??= this.beforeExit?.(() => this.#handOverState());
+      if (lose || isCounted) this.#forgetSignal ??= this.beforeSignal?.(() => this.#handOverState());
     }
     const opened = known ?? (count === SINGLETON ? new Singleton(group) : new Shards(group, count));
     this.#opened.set(name, opened);

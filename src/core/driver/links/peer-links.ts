@@ -115,7 +115,8 @@ export class PeerLinks {
       return;
     }
     const { address } = found;
-    const wanted = isForRequests ? LINK.requests : this.#kind;
+    // The requests of an engine do not take a request link, which a blocked program on the other side would not read.
+    const wanted = isForRequests && this.#owner.handOver ? LINK.requests : this.#kind;
     // A member without the bit would close a link of another kind, and its shards would wait for ever.
     const kind = acceptsAllLinks(layers) ? wanted : LINK.program;
     this.#world.connect(address, this.#engine.config.tcpTimeoutMs, (outcome) => {

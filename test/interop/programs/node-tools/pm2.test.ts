@@ -11,8 +11,9 @@ afterAll(() => project.remove());
 
 const [RELOADS, WORKERS, ACTORS] = [sweep(2, 10), 3, 200];
 
-test('reloads of PM2 under load lose no request and no actor', { timeout: 900_000 }, async () => {
-  project.write({ 'counter.mjs': recipe('counter.mjs'), 'ecosystem.config.cjs': recipe('ecosystem.config.cjs') });
+test('reloads of PM2 under load lose no request and no actor, and a crash no actor', { timeout: 900_000 }, async () => {
+  const counter = `${recipe('counter.mjs')}cluster.on('message', () => { throw new Error('broken'); });`;
+  project.write({ 'counter.mjs': counter, 'ecosystem.config.cjs': recipe('ecosystem.config.cjs') });
   const PM2_HOME = mkdtempSync(join(tmpdir(), 'pm2-'));
   // Without this file, PM2 looks for updates at its first start.
   writeFileSync(join(PM2_HOME, 'touch'), '');
@@ -54,7 +55,16 @@ test('reloads of PM2 under load lose no request and no actor', { timeout: 900_00
     await Promise.all(running.values());
     for (const key of counts.keys()) await add(key);
 
-    expect(failures, await pm2('logs', '--nostream', '--err')).toEqual([]);
+    const { name, startedAt } = caller.members().find(({ isSelf }) => !isSelf);
+    await caller.send(name, '');
+    const workers = () => caller.members().filter((one) => !one.isSelf && one.startedAt !== startedAt);
+    await expect.poll(workers, PATIENCE).toHaveLength(WORKERS);
+    await caller.shards('counters').settled();
+    for (const key of counts.keys()) await add(key);
+
+    const errors = await pm2('logs', '--nostream', '--err');
+    expect(failures, errors).toEqual([]);
+    expect(errors).toContain('Error: broken');
     expect(Math.min(...counts)).toBeGreaterThan(RELOADS);
     await expect.poll(() => left, PATIENCE).toBe(RELOADS * WORKERS);
     console.log(`${counts.reduce((a, b) => a + b)} requests`);

@@ -39,9 +39,18 @@ export class Project {
 
   /** Starts Node, and kills it with its children after the test. */
   start(args: readonly string[], more: Record<string, string> = {}, major = 24) {
+    return this.#spawn('node', args, more, major);
+  }
+
+  /** Runs a shell command in a pseudoterminal. */
+  inTerminal(command: string, more: Record<string, string>, major: number) {
+    return this.#spawn('script', ['--quiet', '--command', command, '/dev/null'], more, major);
+  }
+
+  #spawn(command: string, args: readonly string[], more: Record<string, string>, major: number) {
     const bin = join(TOOLS, `node_modules/node${major}/bin`);
     const env = { PATH: `${bin}:${process.env.PATH}`, HOME: this.path, NO_COLOR: '1', ...more };
-    const child = spawn(join(bin, 'node'), args, { cwd: this.path, env, detached: true });
+    const child = spawn(command, args, { cwd: this.path, env, detached: true });
     const program = {
       child,
       output: '',
