@@ -162,6 +162,10 @@ export class ClusterParts {
     const operator = {
       stats: () => cluster.stats(),
       mapNames: () => cluster.mapNames(),
+      possibleHosts: () =>
+        this.requireBridge()
+          .members()
+          .flatMap(({ name, status, replicates }) => (replicates && status <= STATUS.suspect ? name : [])),
       instances: () => this.registry?.own ?? [],
     };
     this.admin = new ClusterAdmin(call, () => clock, this.requests, operator, this.shards);

@@ -6,6 +6,7 @@ import type { Discovery } from './discovery.ts';
 import type { Host, HostsView } from './hosts.ts';
 import type { Lease } from './lease.ts';
 import { compareEpochs } from './lineage.ts';
+import type { Majority } from './majority.ts';
 import { type Finding, isSurveyReply, type Survey, type SurveyReply } from './messages.ts';
 import type { Presence } from './presence.ts';
 import { Takeover } from './takeover.ts';
@@ -38,6 +39,7 @@ export interface ClaimPort {
   readonly lease: Lease;
   readonly presence: Presence;
   readonly discovery: Discovery;
+  readonly majority: Majority | undefined;
   mayServe(): boolean;
 }
 
@@ -169,7 +171,9 @@ export class Claims {
       return found.version > 0 || found.isClaiming || isAwaited ? [found] : [];
     });
     const isNewcomer = this.#isNewcomer;
-    const hasWaited = this.#stableAtMs <= clock.now() && !presence.isHolding;
+    // The claimant may count other hosts than we do, so it must not go on unless we have the majority too.
+    const hasMajority = hosts.view.hosts.length >= (this.#port.majority?.quorum ?? 0);
+    const hasWaited = this.#stableAtMs <= clock.now() && !presence.isHolding && hasMajority;
     return {
       isReady: this.#isReady,
       isStable: hasWaited && !isNewcomer,
@@ -194,8 +198,9 @@ export class Claims {
 
   /** The time from which the list of hosts has been stable long enough for a claim. */
   get #stableAtMs(): number {
-    const { lease, presence } = this.#port;
-    const { stability, refusedMs } = this.#context.hosts;
+    const { lease, presence, majority } = this.#port;
+    const { stability } = this.#context.hosts;
+    const refusedMs = majority?.refusedMs ?? Number.NEGATIVE_INFINITY;
     const changedMs = this.#isNewcomer ? stability.departedMs : stability.changedMs;
     if (lease.needed > 0) return Math.max(changedMs, lease.lostZoneContactMs) + LEASED_STABLE_MS;
     return Math.max(presence.generation === 0 ? changedMs + STABLE_MS : 0, refusedMs + LEASED_STABLE_MS);

@@ -9,6 +9,7 @@ import { HostList } from './host-list.ts';
 import { type HostRecord, STAGE } from './hosts.ts';
 import {
   type Control,
+  type Electorate,
   encodeControl,
   encodeName,
   type Fields,
@@ -130,8 +131,12 @@ export class Context {
   /**
    * Asks a host for its status, and stores the hosts that its reply lists. Resolves with undefined if no reply comes.
    */
-  async statusOf(host: string, kind: 'full' | 'brief' | 'ping'): Promise<StatusReply | undefined> {
-    const request = { digest: this.hosts.view.digest, isBrief: kind !== 'full', isPing: kind === 'ping' };
+  async statusOf(
+    host: string,
+    kind: 'full' | 'brief' | 'ping',
+    electorate?: Electorate,
+  ): Promise<StatusReply | undefined> {
+    const request = { digest: this.hosts.view.digest, isBrief: kind !== 'full', isPing: kind === 'ping', electorate };
     const reply = await this.control(host, { what: 'status', ...request }, isStatusReply);
     const fields = 'record' in reply ? reply.fields : undefined;
     this.hosts.learnAll(fields?.hosts ?? []);

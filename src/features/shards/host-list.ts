@@ -17,8 +17,6 @@ export interface Departure {
   readonly hasEnded: boolean;
 }
 
-const mayServe = ({ hasEnded, host }: Departure): boolean => !hasEnded && host.stage === STAGE.host;
-
 /** Maximum number of hosts whose last process is remembered. Forgetting one only makes a claim wait. */
 const NAMES_MAX = 1024;
 /** Maximum number of departures that may still turn out to be exempt. Earlier ones count. */
@@ -89,21 +87,12 @@ function hasSameRole(host: Host, known: Host | undefined): boolean {
 /** The host records that this member has received for one named set of shards. */
 export class HostList {
   onChange: (() => void) | undefined;
-  /** Set by a host whose quorum depends on `sizeWithSilent`. */
-  checksSilent = false;
-  /**
-   * Of the silent hosts whose port has refused a connection, when the latest fell silent. The refusal may come from a
-   * firewall, so that host may still be running until its lease ends.
-   */
-  refusedMs = Number.NEGATIVE_INFINITY;
   readonly #name: string;
   readonly #port: ShardsPort;
   readonly #records = new Map<string, HostRecord>();
   readonly #departures = new Map<string, Departure>();
   readonly #losses = new Map<string, HostLosses>();
   readonly #stability: Stability;
-  /** The hosts that have fallen silent, the earliest first, until they return, end or are replaced. */
-  readonly #silent = new Set<string>();
   #view = new HostsView([]);
   #changedMs: number;
   #isStale = false;
@@ -130,11 +119,6 @@ export class HostList {
   get view(): HostsView {
     if (this.#isStale) this.#refresh();
     return this.#view;
-  }
-
-  /** The number of hosts, with those that may be running on the other side of a partition. */
-  get sizeWithSilent(): number {
-    return this.view.hosts.length + this.#silent.size;
   }
 
   /** The hosts that are gone, the earliest first. */
@@ -225,31 +209,10 @@ export class HostList {
       (['storage', 'excluded'] as const).some((field) => host[field] !== this.#view.all[i]?.[field]);
     if (view.digest !== this.#view.digest || view.all.some(differs)) {
       this.#stability.onChange(this.#view, view, port.node, port.clock.now());
-      this.#countSilent(this.#view, view);
       this.#view = view;
       this.#changedMs = port.clock.now();
     }
     this.#isStale = false;
-  }
-
-  /** A new host replaces a silent one. Otherwise machines that are lost one by one would add up to a majority. */
-  #countSilent(before: HostsView, after: HostsView): void {
-    const arrivals = after.hosts.filter(({ name }) => !before.host(name));
-    const added = arrivals.filter(({ name }) => !this.#silent.delete(name));
-    for (const name of [...this.#silent].slice(0, added.length)) this.#silent.delete(name);
-    for (const { name } of before.hosts) {
-      const departure = this.#departures.get(name);
-      if (!departure || !mayServe(departure)) continue;
-      this.#silent.add(name);
-      if (this.checksSilent) void this.#checkSilent(name, departure.atMs);
-    }
-  }
-
-  async #checkSilent(name: string, atMs: number): Promise<void> {
-    if (!(await this.#port.hasEnded(name)) || this.#departures.get(name)?.atMs !== atMs) return;
-    this.#silent.delete(name);
-    this.refusedMs = Math.max(this.refusedMs, atMs);
-    this.#changed();
   }
 
   #noteDeparture(host: Host, isReplaced: boolean): void {
@@ -259,13 +222,11 @@ export class HostList {
     const before = this.#view.host(name) && this.#view.all;
     const known = this.#departures.get(name) ?? { atMs: nowMs, before, hasEnded: false };
     const hasEnded = known.hasEnded || isReplaced || host.ended === 1 || port.absence(name) === 'ended';
-    const departure = { ...known, host, hasEnded };
-    this.#departures.set(name, departure);
-    if (!mayServe(departure)) this.#silent.delete(name);
+    this.#departures.set(name, { ...known, host, hasEnded });
     // Forget a departed host when its departure is old, or when too many are kept. But keep it while the map still has
     // its record, because the map would not report that record again.
     const isOld = nowMs - known.atMs > TAKEOVER_MS_MAX || this.#departures.size > DEPARTURES_MAX;
-    if (isOld && !this.#silent.has(name) && !port.map.read(name, this.#name))
+    if (isOld && !port.map.read(name, this.#name))
       for (const kept of [this.#records, this.#departures, this.#losses]) kept.delete(name);
   }
 }

@@ -317,6 +317,7 @@ export class Simulation implements AsyncDisposable {
   crash(name: string, options?: { readonly closeSockets?: boolean | undefined }): void {
     const node = this.node(name);
     if (options?.closeSockets) for (const stream of node.streams) stream.end();
+    node.isMachineLost = !options?.closeSockets;
     node.end();
     this.#agreement.reset();
   }
@@ -488,7 +489,7 @@ export class Simulation implements AsyncDisposable {
       onInput: () => this.#flow.onInput(),
       stop: () => {
         hasStopped = true;
-        this.crash(node.name);
+        this.crash(node.name, { closeSockets: true });
       },
     };
   }

@@ -185,16 +185,84 @@ describe('by default', () => {
   });
 
   test.each([
-    ['prunes them', ({ sim }) => sim.cluster('n0').admin.prune()],
-    ['gets a new host', ({ add }) => add('n3')],
-  ])('the last survivor of three silent hosts stops until it %s', async (_, cure) => {
-    const world = await hosts(3);
-    for (const name of ['n1', 'n2']) world.sim.crash(name);
-    await world.sim.runAsync(10_000);
-    expect([[...world.running], world.warnings]).toEqual([[], expect.arrayContaining(['n0 HEARSAY_NO_QUORUM'])]);
-    await cure(world);
-    await world.sim.runAsync(5000);
-    expect([...world.running]).toEqual(['n0']);
+    [5, ['n4', 'n3', 'n2', 'n1'], ['n0']],
+    [5, ['n0', 'n1', 'n2', 'n3'], ['n0', 'n1', 'n2', 'n3', 'n4']],
+  ])('it goes on when %i hosts lose the machines %j one by one', async (count, lost, owners) => {
+    const { sim, starts, running } = await hosts(count);
+    for (const name of lost) {
+      sim.crash(name);
+      await sim.runAsync(8000);
+    }
+    expect([starts, [...running]]).toEqual([owners, [owners.at(-1)]]);
+  });
+
+  test('it survives a deploy after one of two machines was lost', async () => {
+    const { sim, add, running } = await hosts(2);
+    sim.crash('n0');
+    await add('n2');
+    await sim.cluster('n1').leave();
+    await sim.runAsync(3000);
+    expect([...running]).toEqual(['n2']);
+  });
+
+  // Guarantee shard-9
+  test('new hosts give a minority no majority, not even when they have replaced it', LONG, async () => {
+    const { sim, add, starts, running } = await hosts(5);
+    const isInMajority = (name) => ['n2', 'n3', 'n4'].includes(name);
+    const heal = sim.rule(({ from, to }) => (isInMajority(from) !== isInMajority(to) ? 'drop' : undefined));
+    await sim.runAsync(3000);
+    for (const name of ['n5', 'n6', 'n7']) await add(name);
+    for (const name of ['n0', 'n1']) await sim.cluster(name).leave();
+    await sim.runAsync(40_000);
+    expect(starts).toEqual(['n0', 'n2']);
+    heal();
+    await sim.runAsync(60_000);
+    for (const name of ['n2', 'n3', 'n4']) sim.crash(name);
+    await sim.runAsync(5000);
+    expect([...running]).toEqual(['n5']);
+  });
+
+  test('a host that returns after all others were replaced counts the new ones', LONG, async () => {
+    const { sim, add, starts } = await hosts(3);
+    const heal = sim.partition(['n0']);
+    for (const name of ['n3', 'n4']) await add(name);
+    for (const name of ['n1', 'n2']) await sim.cluster(name).leave();
+    await sim.runAsync(40_000);
+    heal();
+    await sim.cluster('n0').join(['n3']);
+    await sim.runAsync(10_000);
+    expect(starts.filter((start) => start.includes('beside'))).toEqual([]);
+    expect(starts.at(-1)).toBe('n0');
+  });
+
+  test('hosts that the majority has forgotten get no majority from one that changes sides', LONG, async () => {
+    const { sim, starts, running } = await hosts(5);
+    const heal = sim.partition(['n0', 'n1']);
+    await sim.runAsync(10_000);
+    sim.partition(['n0', 'n1', 'n4']);
+    await sim.runAsync(3000);
+    heal();
+    await sim.cluster('n4').join(['n0']);
+    await sim.runAsync(20_000);
+    expect([starts, [...running]]).toEqual([['n0', 'n2'], ['n2']]);
+  });
+
+  test.each([
+    ['itself', 5000, 'n0', {}],
+    ['itself', 120_000, 'n0', { olderThanMs: 60_000 }],
+    ['a new host', 120_000, 'n3', { names: ['n1', 'n2'] }],
+  ])('the last survivor of three stops until %s prunes the others after %i ms', async (_, waitMs, pruner, options) => {
+    const { sim, add, running, warnings } = await hosts(3);
+    for (const name of ['n1', 'n2']) sim.crash(name);
+    await sim.runAsync(waitMs);
+    if (pruner !== 'n0') await add(pruner);
+    const { admin } = sim.cluster(pruner);
+    expect(await admin.prune({ olderThanMs: 600_000 })).toBe(0);
+    await sim.runAsync(3000);
+    expect([[...running], warnings]).toEqual([[], expect.arrayContaining([`${pruner} HEARSAY_NO_QUORUM`])]);
+    expect(await admin.prune(options)).toBe(2);
+    await sim.runAsync(5000);
+    expect([...running]).toEqual(['n0']);
   });
 
   test.each([{ quorum: 1 }, { lose: () => '' }])('with %o, that survivor goes on', async (options) => {

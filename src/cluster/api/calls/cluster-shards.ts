@@ -83,8 +83,6 @@ export class ClusterShards {
   #groups: Groups | undefined;
   /** The hosts whose state is only in memory. */
   readonly #stateful: ShardHost[] = [];
-  /** The hosts of singletons with the default quorum, which counts them until they announce their end. */
-  readonly #counted: ShardHost[] = [];
   #forgetSignal: (() => void) | undefined;
 
   constructor(cluster: ShardsCluster, links: MemberCalls, clock: Clock, warn: Warn, groupsClass: () => typeof Groups) {
@@ -165,6 +163,15 @@ export class ClusterShards {
     return hosts.reduce((sum, { copies }) => sum + copies.size, 0);
   }
 
+  /** The silent hosts that this member's singletons still count, each with the length of its silence, ms. */
+  silentHosts(): [name: string, ms: number][] {
+    return this.#openGroups.flatMap(({ host }) => host?.majority?.silent ?? []);
+  }
+
+  prune(names: readonly string[]): void {
+    for (const { host } of this.#openGroups) host?.majority?.prune(names);
+  }
+
   /** Throws ERR_STATE_LOST when drain() has discarded state. */
   assertNoLoss(): void {
     const count = this.#statesLost - (this.#lostBeforeDrain ?? this.#statesLost);
@@ -178,7 +185,8 @@ export class ClusterShards {
   }
 
   stop(): void {
-    for (const host of this.#counted) void host.drain(undefined);
+    // The default quorum of a singleton counts a host until it announces its end.
+    for (const { host } of this.#openGroups) if (host?.majority) void host.drain(undefined);
     this.#forgetSignal?.();
     this.#groups?.stop();
   }
@@ -237,7 +245,6 @@ export class ClusterShards {
         callbacks: { ...callbacks, isTask: isStateless && !answer } as Callbacks,
       });
       if (lose) this.#stateful.push(host);
-      if (isCounted) this.#counted.push(host);
       if (lose || isCounted) this.#forgetSignal ??= this.beforeSignal?.(() => this.#handOverState());
     }
     const opened = known ?? (count === SINGLETON ? new Singleton(group) : new Shards(group, count));

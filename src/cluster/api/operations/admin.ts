@@ -125,8 +125,8 @@ type Overview = OperatorShards & { overview(): Promise<ShardsStatus[]> };
 
 /**
  * Diagnostic requests for operators. Most are answered on the engine's thread of the member that is asked, so they work
- * even when its program is busy. The exceptions are suspicionAt(), programs(), mapNames(), drain() and drainShards(),
- * which need that member's application thread.
+ * even when its program is busy. The exceptions are suspicionAt(), programs(), mapNames(), drain(), drainShards()
+ * and prune(), which need that member's application thread.
  */
 export class ClusterAdmin {
   readonly #call: Bridge['call'];
@@ -134,6 +134,7 @@ export class ClusterAdmin {
   readonly #clock: () => Clock;
   readonly #requests: Requests;
   readonly #shards: Overview;
+  readonly #port: OperatorPort;
   /** @internal Set by an agent, to answer failedInstancesAt(). */
   failedInstances: FailureReporter | undefined;
   /** @internal Set by an agent, for its answer to programs(). */
@@ -142,6 +143,7 @@ export class ClusterAdmin {
   /** @internal */
   constructor(call: Bridge['call'], clock: () => Clock, requests: Requests, port: OperatorPort, shards: Overview) {
     this.#shards = shards;
+    this.#port = port;
     this.#call = call;
     this.#layers = layerCallerOf(call);
     this.#clock = clock;
@@ -314,7 +316,8 @@ export class ClusterAdmin {
   /**
    * Prunes failed members: all members then see them as left, and no longer try to reach them. Members are pruned in
    * small steps, so that pruning thousands causes no burst of gossip. If such a member is still alive, it comes back by
-   * itself. Returns how many were pruned. Rejects with ERR_ARGUMENT_INVALID when one of `names` has not failed.
+   * itself. The hosts of singletons stop counting them, also those that failed longer ago than members remember.
+   * Returns how many were pruned. Rejects with ERR_ARGUMENT_INVALID when one of `names` has not failed.
    */
   async prune(options: PruneOptions = {}): Promise<number> {
     const { names, olderThanMs, signal, onProgress } = optionsArgument(options, {
@@ -326,20 +329,35 @@ export class ClusterAdmin {
     const wanted = names === undefined ? undefined : new Set(targetsArgument('names', names));
     const aborter = signalArgument('signal', signal);
     const report = functionArgument('onProgress', onProgress as PruneOptions['onProgress']);
-    const failed = await this.#call('failed', msArgument('olderThanMs', olderThanMs, 0));
-    const chosen = wanted === undefined ? failed : failed.filter((name) => wanted.has(name));
-    const others = [...(wanted ?? [])].filter((name) => !failed.includes(name));
+    const ageMs = msArgument('olderThanMs', olderThanMs, 0);
+    const silentHosts = await this.#silentHosts(ageMs);
+    const listed = new Set(await this.#call('failed', ageMs));
+    const failed = new Set([...listed, ...[...silentHosts.values()].flat()]);
+    const chosen = [...failed].filter((name) => wanted?.has(name) !== false);
+    const others = [...(wanted ?? [])].filter((name) => !failed.has(name));
     if (others.length > 0)
       throw invalidArgument(`names: expected members that have failed, got also ${others.join(', ')}`);
     let pruned = 0;
     for (let done = 0; done < chosen.length && !aborter?.aborted; ) {
       const step = chosen.slice(done, done + PRUNED_PER_STEP);
-      pruned += await this.#call('giveUp', step);
+      const counting = [...silentHosts].flatMap(([host, silent]) =>
+        step.some((one) => silent.includes(one)) ? host : [],
+      );
+      pruned += (await this.#call('giveUp', step)) + step.filter((name) => !listed.has(name)).length;
+      if (counting.length > 0) await this.#ask(counting, { what: 'pruneHosts', names: step });
       done += step.length;
       report?.({ done, total: chosen.length });
       if (done < chosen.length) await this.#untilUpdatesAreSent(aborter);
     }
     return pruned;
+  }
+
+  /** For each host of a singleton, the silent hosts that it still counts. */
+  async #silentHosts(olderThanMs: number): Promise<Map<string, string[]>> {
+    const hosts = this.#port.possibleHosts();
+    const answers = hosts.length > 0 ? await this.#ask(hosts, { what: 'silentHosts', olderThanMs }) : [];
+    const namesIn = (answer: unknown): string[] => [answer].flat().filter((name) => typeof name === 'string');
+    return new Map([...answers].map(([host, answer]) => [host, namesIn(answer)]));
   }
 
   async #untilUpdatesAreSent(signal: AbortSignal | undefined): Promise<void> {

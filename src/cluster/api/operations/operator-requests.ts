@@ -8,6 +8,8 @@ import { programReportOf } from './program-report.ts';
 export type OperatorRequest =
   | { readonly what: 'maps' | 'drainShards' | 'program' }
   | { readonly what: 'failedInstances'; readonly pruned: readonly string[] }
+  | { readonly what: 'silentHosts'; readonly olderThanMs: number }
+  | { readonly what: 'pruneHosts'; readonly names: readonly string[] }
   | { readonly what: 'suspicion'; readonly name: string }
   | { readonly what: 'drain'; readonly service: string | undefined; readonly undo: boolean };
 
@@ -15,6 +17,8 @@ export type OperatorRequest =
 export interface OperatorPort {
   stats(): Promise<ClusterStats>;
   mapNames(): readonly string[];
+  /** The living members that have opened a map, as every host of a singleton has. */
+  possibleHosts(): readonly string[];
   /** The instances that this node has registered. */
   instances(): readonly Registration[];
 }
@@ -25,12 +29,14 @@ export interface OperatorShards {
    * shards, the drain is refused and the result is the name of that set.
    */
   startDrain(): number | string;
+  silentHosts(): readonly (readonly [name: string, ms: number])[];
+  prune(names: readonly string[]): void;
 }
 
 /** Returns the failures that an agent lists. It gets the names of the members that the asking agent has pruned. */
 export type FailureReporter = (pruned: readonly unknown[]) => unknown;
 
-/** Maximum number of map names in one answer, so that the answer stays within its size limit. */
+/** Maximum number of names in one answer, so that the answer stays within its size limit. */
 const NAMES_MAX = 200;
 
 /**
@@ -47,12 +53,19 @@ export async function answerOperator(
   },
   request: unknown,
 ): Promise<unknown> {
-  const { what, name, service, undo, pruned } = isRecord(request) ? request : ({} as Record<string, unknown>);
+  const fields: Record<string, unknown> = isRecord(request) ? request : {};
+  const { what, name, service, undo, pruned, olderThanMs, names } = fields;
   if (what === 'maps') return port.mapNames().slice(0, NAMES_MAX);
   if (what === 'program') return programReportOf(await port.stats(), admin.unsavedFiles?.());
   if (what === 'suspicion') return (await admin.suspicions()).find((one) => one.name === name) ?? null;
   if (what === 'failedInstances') return admin.failedInstances?.(Array.isArray(pruned) ? pruned : []);
   if (what === 'drainShards') return shards.startDrain();
+  if (what === 'silentHosts' && typeof olderThanMs === 'number')
+    return [...new Set(shards.silentHosts().flatMap(([host, ms]) => (ms >= olderThanMs ? host : [])))].slice(
+      0,
+      NAMES_MAX,
+    );
+  if (what === 'pruneHosts' && Array.isArray(names)) return shards.prune(names);
   if (what !== 'drain') return undefined;
   const chosen = port.instances().filter((one) => service === undefined || one.name === service);
   for (const registration of chosen) registration.hold(undo !== true);

@@ -42,10 +42,9 @@ export class StreamCourier {
     const there = target ? this.delay(from, target, 0) : -1;
     const back = target && there >= 0 ? this.delay(target, from, 0) : -1;
     const limitMs = timeoutMs * from.msPerTick;
+    const timeOut = (): void => done(new HearsayError('ERR_STREAM_TIMEOUT', `no stream within ${timeoutMs} ms`));
     if (!target || back < 0 || there + back > limitMs) {
-      timeline.at(limitMs, from, () =>
-        done(new HearsayError('ERR_STREAM_TIMEOUT', `no stream within ${timeoutMs} ms`)),
-      );
+      timeline.at(limitMs, from, timeOut);
       return;
     }
     const brokenSide = this.#network.brokenSide();
@@ -71,7 +70,8 @@ export class StreamCourier {
     });
     timeline.at(there + back, from, () => {
       if (isRefused) {
-        done(systemError('ECONNREFUSED'));
+        if (target.isMachineLost) timeline.at(limitMs - there - back, from, timeOut);
+        else done(systemError('ECONNREFUSED'));
         return;
       }
       from.traffic.streamsOpened++;

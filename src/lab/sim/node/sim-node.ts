@@ -43,6 +43,8 @@ export class SimNode {
   address: Address = NOWHERE;
   /** False after a crash. */
   isUp = false;
+  /** @internal True after a crash that has closed no sockets. Its address then refuses no connection either. */
+  isMachineLost = false;
   /** Incremented at each start of the node, so that scheduled steps of an earlier process can be recognized. */
   life = 0;
   /** When the current process began, by the node's wall clock. */
@@ -130,6 +132,7 @@ export class SimNode {
     this.backend = backend;
     this.#bornMs = nowMs;
     this.isUp = true;
+    this.isMachineLost = false;
     this.pausedUntilMs = 0;
     this.backlog = undefined;
     this.events = [];
