@@ -100,7 +100,7 @@ export interface ClusterEventMap {
    */
   handle: [handle: MemberHandle];
   /**
-   * The node has ended, because its thread or socket is gone, or because an older process has its name. The `code` is
+   * The node has ended, because its thread or socket is gone, or because the cluster lists another process under its name. The `code` is
    * stable (docs/errors.md).
    */
   error: [error: Error];

@@ -1,8 +1,9 @@
-import type { ResolvedSeeds } from '../../core/driver/seed-watch.ts';
+import type { JoinProblem, ResolvedSeeds } from '../../core/driver/seed-watch.ts';
 import { type Address, formatAddress } from '../../core/util/address.ts';
 import type { SeedLookup, SourceResult } from '../seeds/lookup.ts';
 import { isSource } from '../seeds/prefixes.ts';
 import { isOwnIp } from './advertise.ts';
+import { isLoopbackHost } from './loopback-only.ts';
 import { DEFAULT_PORT, LOCAL_PORTS, parseHostPort, resolveHost } from './resolve.ts';
 
 /** A node takes the lowest free port, so the first few are enough to find the others on its machine. */
@@ -43,6 +44,22 @@ export async function findSeeds(
     found: wanted.size,
     problems,
   };
+}
+
+/**
+ * A loopback seed without a port stands for whichever members run on this machine, so another cluster may have its
+ * address. Returns the problems of the other seeds.
+ */
+export async function withoutStrangers(
+  problems: readonly JoinProblem[],
+  seeds: readonly string[],
+): Promise<JoinProblem[]> {
+  const local = seeds.filter((seed) => {
+    const parsed = isSource(seed) ? undefined : parseHostPort(seed, 0, 'seeds');
+    return parsed?.port === 0 && isLoopbackHost(parsed.host);
+  });
+  const addresses = (await findSeeds(local, () => false)).others.map(formatAddress);
+  return problems.filter(({ at = '' }) => !addresses.includes(at));
 }
 
 /** The addresses of one seed, with port 0 when it names none. Rejects with ERR_RESOLVE_FAILED. */

@@ -40,7 +40,7 @@ function seedHost(seed: string): string {
   return parseHostPort(seed, DEFAULT_PORT, 'seeds').host;
 }
 
-function isLoopbackHost(host: string): boolean {
+export function isLoopbackHost(host: string): boolean {
   const ip = parseIp(host);
   return ip ? isLoopback(ip) : host.toLowerCase() === 'localhost';
 }

@@ -84,16 +84,10 @@ export class RuntimeCore {
         this.#namesake.stop();
       },
     });
-    this.#namesake = new Namesake({
-      clock,
-      commands: this.commands,
-      witness: () =>
-        engine.members().find(({ name, status }) => status === STATUS.alive && name !== engine.config.name)?.address,
-      fail: parts.fail,
-    });
+    this.#namesake = new Namesake({ clock, engine, commands: this.commands, fail: parts.fail });
   }
 
-  /** True when the name of this node is also that of a process that started later, and so has to end. */
+  /** True when the name of this node is also that of a process that started later, and so may have to end. */
   get hasYoungerNamesake(): boolean {
     return this.#namesake.isOlder;
   }

@@ -33,7 +33,7 @@ import { ChangeLog, type RuntimeEvent } from '../bridge/change-log.ts';
 import { StallWatch } from '../bridge/stall-watch.ts';
 import { systemClock } from '../bridge/system-clock.ts';
 import { advertisedAddress, isSelf, withAdvertisedIp, withName } from '../input/advertise.ts';
-import { findSeeds } from '../input/find-seeds.ts';
+import { findSeeds, withoutStrangers } from '../input/find-seeds.ts';
 import { loadLayers } from '../input/layer-modules.ts';
 import { arenasOf, type SharedArenas, SharedTableReader } from '../members/shared-table.ts';
 import type { RuntimeHooks, RuntimeSettings } from '../options.ts';
@@ -423,7 +423,7 @@ export class NodeRuntime {
     // If that is the default name (the host name), Cluster.start() tries again with a longer one.
     const canRename = settings.naming === 'host' && !this.#hooks.transport;
     if (nameConflict && (canRename || !(await this.#outliveNamesake()))) throw nameTaken(name, nameConflict);
-    if (joined === 0) assertKeysAccepted(problems);
+    if (joined === 0) assertKeysAccepted(await withoutStrangers(problems, seeds));
     if (await this.#pool?.isRefused()) {
       if (requireJoin) throw new HearsayError('ERR_JOIN_FAILED', REFUSED);
       return { ...outcome, joined: 0 };
@@ -440,7 +440,7 @@ export class NodeRuntime {
     return outcome;
   }
 
-  /** Waits until a younger process of this name has ended. Resolves with false if the other one is older, or stays. */
+  /** Waits for the verdict between this process and a younger one of its name. Resolves with true if that one ends. */
   async #outliveNamesake(): Promise<boolean> {
     const untilMs = this.#now() + NAMESAKE_WAIT_MS;
     while (this.#core?.hasYoungerNamesake) {

@@ -520,9 +520,19 @@ export class GossipEngine {
     return isTaken ? 'taken' : 'undecided';
   }
 
+  /** @internal Ends a conflict about our name in our favour, because the members list this process. */
+  keepName(): void {
+    this.#parts.nameClaim.keep();
+  }
+
   /** True after another member has sent a state in which we are alive at our address. */
   get isSeen(): boolean {
-    return this.#parts.pushPull.isSeen;
+    return this.timesSeen > 0;
+  }
+
+  /** @internal The number of such states. */
+  get timesSeen(): number {
+    return this.#parts.pushPull.timesSeen;
   }
 
   /** True when a member has this IP address. In a large table, changes of the last second may be missing. */

@@ -66,6 +66,8 @@ export class Group {
       context.noteMalformed(from);
       return undefined;
     }
+    // An earlier process of a member's name has returned. Its record would hide that of the listed one.
+    if (request.record.life < (context.port.member(from)?.bootId ?? 0)) return undefined;
     context.hosts.learn(from, request.record, true);
     const fields = await this.host?.control(from, request.record, request.control, request.state);
     return encodeReply(context.record, fields ?? {});

@@ -1,9 +1,11 @@
 // A process whose name is taken, or whose keys differ, must not run beside the cluster.
 import { hostname } from 'node:os';
-import { expect, it } from 'vitest';
+import { actors } from 'hearsay/actors';
+import { expect, it, onTestFinished } from 'vitest';
 import { freePort } from '../../../scripts/helpers/programs.mjs';
 import { nextEvent, startNode, untilMembers } from '../../helpers/clusters.ts';
 import { LONG } from '../../helpers/long.ts';
+import { holdDefaultPorts } from '../../helpers/servers.ts';
 import { programFolder, runMember } from './member.ts';
 
 const [OURS, OTHERS] = [1, 2].map((byte) => [Buffer.alloc(16, byte).toString('base64')]);
@@ -36,15 +38,13 @@ function runOlder(options: object) {
   return folder.node(['older.mjs']);
 }
 
-it.each([false, true])('the older process of a name starts, with requireJoin %s', LONG, async (requireJoin) => {
+it('an older process does not start under the name that the cluster lists', LONG, async () => {
   const seed = await startNode('seed', { profile: 'lan' });
   const options = { profile: 'lan', seeds: [seed.self.address] } as const;
   const younger = await startNode('web', { ...options, requireJoin: true });
-  const failure = new Promise((resolve) => younger.on('error', resolve));
-  const older = runOlder({ ...options, name: 'web', requireJoin });
-  await older.until(/^ready .*\n/m);
-  expect(await failure).toMatchObject({ code: 'ERR_NAME_CONFLICT' });
-  await untilMembers(seed, () => older.output.includes(`ready ${seed.member('web')?.address} web`));
+  const older = runOlder({ ...options, name: 'web' });
+  expect([await older.ended(), older.output]).toEqual([1, expect.stringContaining('ERR_NAME_CONFLICT')]);
+  expect([younger.isStopped, seed.member('web')?.address]).toEqual([false, younger.self.address]);
 });
 
 it('the older process of a name starts when the younger is its only seed', LONG, async () => {
@@ -94,28 +94,87 @@ it('a stray seed of another cluster stops no start, also while the good seed is 
   expect((await startNode('second', options)).member('good')?.status).toBe('alive');
 });
 
+it('a loopback seed without a port lets a second project start beside the first', LONG, async () => {
+  await holdDefaultPorts();
+  const start = (name, keys) => startNode(name, { ...FAST, bind: undefined, keys, seeds: ['127.0.0.1'] });
+  expect((await start('first', OTHERS)).self.address).toBe('127.0.0.1:7946');
+  await start('second', OURS);
+  const names = (await start('third', OURS)).members().map(({ name }) => name);
+  expect(names.sort()).toEqual(['second', 'third']);
+  const named = startNode('fourth', { ...FAST, keys: OURS, seeds: ['127.0.0.1:7946'] });
+  await expect(named).rejects.toMatchObject({ code: 'ERR_JOIN_FAILED' });
+});
+
+const ON_ERROR = "cluster.on('error', ({ code }) => log('ended with', code, cluster.isStopped));";
+
 it.each([
-  ['the older', 'worker'],
-  ['the younger', 'inline'],
-])('when two processes of one name meet through %s, the younger ends', LONG, async (joiner, thread) => {
+  ['older', 'the cluster', 'worker'],
+  ['younger', 'the cluster', 'inline'],
+  ['older', 'the listed one', 'worker'],
+])('the %s process of a name ends when it meets %s, which lists the other', LONG, async (age, target, thread) => {
   const seed = await startNode('seed', FAST);
-  const seeds = [seed.self.address];
-  const older = await startNode('web', { ...FAST, seeds: joiner === 'the older' ? [] : seeds });
-  const younger = runMember(
-    { name: 'web', thread, seeds: joiner === 'the older' ? seeds : [] },
-    `cluster.on('error', ({ code }) => log('ended with', code, cluster.isStopped));
-    if (${joiner === 'the younger'}) await cluster.join(${JSON.stringify(seeds)});
-    ${READY}`,
+  const startListed = () => startNode('web', { ...FAST, seeds: [seed.self.address], requireJoin: true });
+  const first = age === 'younger' && (await startListed());
+  const unlisted = runMember(
+    { name: 'web', thread },
+    `${ON_ERROR} cluster.on('message', ({ data }) => cluster.join([String(Buffer.from(data))]).catch(() => {}));
+    log(cluster.self.address);`,
   );
+  await unlisted.until('\n');
+  const listed = first || (await startListed());
+  await seed.send(unlisted.output.trim(), (target === 'the cluster' ? seed : listed).self.address, { reliable: true });
+  expect(await unlisted.ended()).toBe(0);
+  expect(unlisted.output).toContain('ended with ERR_NAME_CONFLICT true');
+  expect([listed.isStopped, seed.member('web')?.address]).toEqual([false, listed.self.address]);
+  const left = nextEvent(seed, 'leave');
+  await listed.leave();
+  await left;
+});
+
+it('after a tie between two groups, the older process of a name stays, and all list it', LONG, async () => {
+  const [left, right] = [await startNode('left', FAST), await startNode('right', FAST)];
+  const older = await startNode('web', { ...FAST, seeds: [left.self.address], requireJoin: true });
+  const younger = runMember({ name: 'web', seeds: [right.self.address], requireJoin: true }, ON_ERROR + READY);
   await younger.until(/^ready/m);
-  if (joiner === 'the older') {
-    await untilMembers(seed, (members) => members.length === 2);
-    const conflict = nextEvent(older, 'conflict');
-    await older.join(seeds);
-    expect((await conflict).other).toBe(seed.member('web')?.address);
-  }
-  expect(await younger.ended()).toBe(0);
-  expect(younger.output).toContain('ended with ERR_NAME_CONFLICT true');
-  await untilMembers(seed, (members) => members.some(({ address }) => address === older.self.address));
-  expect(older.isStopped).toBe(false);
+  await left.join([right.self.address]);
+  await older.join([right.self.address]);
+  expect([await younger.ended(), older.isStopped]).toEqual([0, false]);
+  await untilMembers(right, (members) => members.some(({ address }) => address === older.self.address));
+});
+
+it('a frozen host that returns ends, and its successor keeps the name and the actors', {
+  ...LONG,
+  timeout: 200_000,
+}, async () => {
+  const seed = await startNode('seed', FAST);
+  const definition = { init: () => ({ count: 0 }), methods: { add: (one) => ++one.count } };
+  const counters = actors(seed, 'counters', definition);
+  const startHost = async () => {
+    const host = runMember(
+      { name: 'web-0', seeds: [seed.self.address] },
+      `const { actors } = await import('hearsay/actors');
+      await actors(cluster, 'counters', { init: ${definition.init}, methods: { add: ${definition.methods.add} } }).shards.ready();
+      cluster.on('message', () => cluster.join(['${seed.self.address}']).catch(() => {}));
+      ${READY}`,
+    );
+    onTestFinished(() => host.signal('SIGKILL'));
+    await host.until(/^ready/m, 100_000);
+    await counters.shards.settled();
+    return host;
+  };
+  const addAll = () => Promise.all(Array.from({ length: 100 }, (_, i) => counters.get(`${i}`).add()));
+  const old = await startHost();
+  const oldAddress = seed.member('web-0').address;
+  old.signal('SIGSTOP');
+  await nextEvent(seed, 'dead');
+  await startHost();
+  const { address } = seed.member('web-0');
+  await addAll();
+  old.signal('SIGCONT');
+  // Otherwise it learns of its successor only in its next regular exchange.
+  await seed.send(oldAddress, '', { reliable: true });
+  expect([await old.ended(), old.output]).toEqual([1, expect.stringContaining('ERR_NAME_CONFLICT')]);
+  await counters.shards.settled();
+  expect((await counters.shards.status()).hosts).toHaveLength(2);
+  expect([seed.member('web-0')?.address, new Set(await addAll())]).toEqual([address, new Set([2])]);
 });

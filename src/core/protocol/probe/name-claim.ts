@@ -122,6 +122,11 @@ export class NameClaim implements Waiting {
     if (this.isTaken) this.#ask(nowMs, this.#other as Address);
   }
 
+  /** The other process has answered, but the members list us, so there is nothing to take back. */
+  keep(): void {
+    if (this.isTaken) this.#stage = STAGE.settled;
+  }
+
   get #isUndecided(): boolean {
     return this.#stage !== STAGE.settled && this.#stage !== STAGE.taken;
   }

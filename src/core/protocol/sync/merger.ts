@@ -101,8 +101,8 @@ export class Merger {
   readonly #record = new RecordView();
   readonly #jobs: Job[] = [];
   #waitingBytes = 0;
-  /** True once a member has sent us a state in which we are alive at our address. */
-  isSeen = false;
+  /** The number of states that members have sent us in which we are alive at our address. */
+  timesSeen = 0;
 
   constructor(context: Context, membership: Membership, gate: Gate) {
     this.#context = context;
@@ -243,7 +243,7 @@ export class Merger {
 
   #check(job: Job, versions: VersionCheck, nodes: number): void {
     const { stateCodec: codec } = this.#context.kernels;
-    this.isSeen ||= this.#listsUs(nodes);
+    if (this.#listsUs(nodes)) this.timesSeen++;
     // A merge filter needs all members (`job.members`). Without one, stop at the first member whose versions are
     // compatible with ours, because that is enough to accept the list.
     for (let i = 0; i < nodes && (job.members || !versions.isAccepted); i++) {

@@ -87,9 +87,8 @@ export class PushPull {
     this.#merger = new Merger(context, membership, gate);
   }
 
-  /** True after another member has sent a state in which we are alive at our address. */
-  get isSeen(): boolean {
-    return this.#merger.isSeen;
+  get timesSeen(): number {
+    return this.#merger.timesSeen;
   }
 
   start(nowMs: number): void {
