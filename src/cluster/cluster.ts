@@ -574,11 +574,13 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
   events(
     options: { readonly signal?: AbortSignal | undefined; readonly capacity?: number | undefined } = {},
   ): EventBuffer<ClusterEvent> {
-    return this.#parts.dispatch.streams.open(options, this.isStopped, this.#parts.clock, this.#parts.warn);
+    const { dispatch, clock, warn, running } = this.#parts;
+    const buffer = dispatch.streams.open(options, this.isStopped, clock, warn);
+    return running.loops.follow(buffer, 'events()', () => buffer.size);
   }
 
   /**
-   * Leaves on purpose: the others see 'leave' instead of 'dead'. Finishes its listeners and jobs, drains its shards,
+   * Leaves on purpose: the others see 'leave' instead of 'dead'. Finishes its listeners, loops and jobs, drains its shards,
    * waits until the update is sent (or the timeout), then stops. `await using` does the same. A second call waits for
    * the first.
    */
@@ -602,7 +604,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
   }
 
   #leave(timeoutMs: number, lingerMs: number, work?: ClusterWork): Promise<void> {
-    if (this.#parts.stopping) return this.#parts.stopping;
+    if (this.#parts.stopping) return Promise.all([this.#parts.stopping, this.#leaving]).then(() => undefined);
     for (const send of this.#beforeLeave) send();
     this.#beginEnd();
     this.#leaving ??= leave(this.#ending, timeoutMs, lingerMs, work);
@@ -654,7 +656,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
   }
 
   #beginEnd(): void {
-    this.#parts.allTopics().subscriptions.calls.beginEnd(this.#parts.warnOfFailure);
+    this.#parts.listeners.beginEnd(this.#parts.warnOfFailure);
   }
 
   /** Once the end of this node has begun, a call that fails unawaited is a warning. */

@@ -20,7 +20,7 @@ import { ClusterAdmin } from './api/operations/admin.ts';
 import { ClusterKeys } from './api/operations/keys.ts';
 import { WarningLog } from './api/operations/warning-log.ts';
 import { failureWarner } from './api/shutdown/late-calls.ts';
-import { RunningCalls } from './api/shutdown/running-calls.ts';
+import { ListenerCalls } from './api/topics/listener-calls.ts';
 import { type Missed, type Published, PubSub } from './api/topics/pubsub.ts';
 import { calledFromHere, stopped } from './bridge/abort.ts';
 import type { Attachment } from './bridge/attachment.ts';
@@ -90,7 +90,8 @@ export class ClusterParts {
   };
   readonly warnOfFailure = failureWarner((message) => this.warn('HEARSAY_SHUTDOWN', {}, message));
   readonly layers = layerCallerOf((name, ...args) => this.call(name, ...args));
-  readonly running = new RunningCalls();
+  readonly listeners = new ListenerCalls();
+  readonly running = this.listeners.running;
   readonly workers: JobWorkers;
   readonly calls: MemberCalls;
   readonly shards: ClusterShards;
@@ -133,7 +134,7 @@ export class ClusterParts {
       warn: (fields, message) => this.warn('HEARSAY_LINK_FAULT', fields, message),
     });
     this.shards = new ClusterShards(cluster, this.calls, clock, this.warn, () => this.features.Groups);
-    this.workers = new JobWorkers(clock, this.shards.interceptors, this.warn);
+    this.workers = new JobWorkers(clock, this.shards.interceptors, this.warn, this.running);
     this.requests = new Requests(this.layers, this.calls, clock, this.running);
     this.leavers = new Leavers({
       clock,
@@ -170,7 +171,7 @@ export class ClusterParts {
     };
     this.admin = new ClusterAdmin(call, () => clock, this.requests, operator, this.shards);
     this.keys = new ClusterKeys(call, this.requests);
-    this.dispatch = new Dispatch(cluster, logger, () => clock.now(), {
+    this.dispatch = new Dispatch(cluster, this.listeners, logger, () => clock.now(), {
       subscriptions: () => this.allTopics().subscriptions,
       warn: this.warn,
       member: (member) => {
@@ -225,7 +226,7 @@ export class ClusterParts {
       hasExtensions: this.settings.tuning.extensions !== false,
       queueBytes: this.settings.publishQueueBytes,
       warn: this.warn,
-      running: this.running,
+      listeners: this.listeners,
       queue: (events, taken, later) => this.#published.queue(events, taken, later),
       holdEvents: (member) => this.#published.hold(member),
       delivered: () => this.#slices.caughtUp(),
@@ -248,7 +249,7 @@ export class ClusterParts {
           this.calls.afterTask,
         ),
     });
-    this.maps ??= new ClusterMaps(this.#mapPort.driver, this.clock, this.warn, this.#lostZones);
+    this.maps ??= new ClusterMaps(this.#mapPort.driver, this.clock, this.warn, this.listeners, this.#lostZones);
     return this.maps;
   }
 
@@ -268,6 +269,7 @@ export class ClusterParts {
       this.settings,
       this.warn,
       this.requests,
+      this.running.loops,
       this.allOffers(),
       options,
     );
@@ -284,8 +286,9 @@ export class ClusterParts {
     this.shards.beforeSignal = (handover) => processEnd().beforeSignal(handover);
     this.#forgetExit = processEnd().atExit((isCrash) => {
       const deposits = this.shards.exit(isCrash);
+      const unrouted = this.pubSub?.unrouted() ?? [];
       this.#sendLast();
-      return this.bridge?.exiting?.(deposits);
+      return this.bridge?.exiting?.(unrouted, deposits);
     });
   }
 
@@ -307,7 +310,8 @@ export class ClusterParts {
     this.forgetSignal();
     this.shards.stop();
     this.workers.stop();
-    this.pubSub?.subscriptions.calls.beginEnd(this.warnOfFailure);
+    this.listeners.beginEnd(this.warnOfFailure);
+    const unrouted = this.pubSub?.unrouted() ?? [];
     this.pubSub?.stop();
     this.#sendLast();
     this.calls.stop();
@@ -317,7 +321,7 @@ export class ClusterParts {
     this.registry?.end();
     this.lastStats = this.withOwnStats(bridge.call('stats'));
     this.lastStats.catch(() => undefined);
-    await bridge.call('stop').catch(() => undefined);
+    await bridge.call('stop', unrouted).catch(() => undefined);
     this.lookups.abort();
     this.#forgetExit?.();
     await bridge.close();
@@ -375,7 +379,7 @@ export class ClusterParts {
         this.logger.error({ cluster: this.#cluster.name, err: error }, error.message);
         this.#cluster.emit('error', error);
       },
-      arenas: (arenas) => this.#cluster.emit('handle', { name: this.#cluster.name, arenas }),
+      arenas: (arenas) => this.listeners.emit(this.#cluster, 'handle', { name: this.#cluster.name, arenas }),
     };
   }
 }

@@ -6,6 +6,7 @@ import type { ErrorCode, WarningCode } from '../../core/util/errors.ts';
 import type { LayerCaller } from '../../features/layers/call.ts';
 import type { MapCommand } from '../../features/layers/maps.ts';
 import type { Deposit } from '../../features/shards/deposits.ts';
+import type { Unrouted } from '../../features/topics/last-messages.ts';
 import type { LogLevel } from '../events/logger.ts';
 import type { SharedArenas } from '../members/shared-table.ts';
 import type { SourceResult } from '../seeds/lookup.ts';
@@ -76,9 +77,9 @@ export interface RuntimeCommands {
     answer: KeyRotation;
   };
   surveyKeys: { args: []; answer: KeySurvey };
-  /** Sends what the engine still holds, and the state of shards. Answers when it has arrived, or was given up. */
-  sendLast: { args: [deposits: readonly Deposit[]]; answer: undefined };
-  stop: { args: []; answer: undefined };
+  /** Sends what the engine still holds, and the arguments. Answers when all has arrived, or was given up. */
+  sendLast: { args: [unrouted: readonly Unrouted[], deposits: readonly Deposit[]]; answer: undefined };
+  stop: { args: [unrouted?: readonly Unrouted[]]; answer: undefined };
 }
 export type RuntimeCommandName = keyof RuntimeCommands;
 
@@ -130,7 +131,7 @@ export interface Bridge {
   /** Commands of the replicated maps. Their results are events. */
   driveMaps(commands: readonly MapCommand[]): void;
   /** Runs `sendLast` while the process exits. An engine on another thread sets the returned flag when it is done. */
-  exiting?(deposits: readonly Deposit[]): Int32Array | undefined;
+  exiting?(...args: RuntimeCommands['sendLast']['args']): Int32Array | undefined;
   /** True when the engine runs on the program's thread, so that an exit cannot wait for it. */
   readonly isInline?: boolean;
   /** Calls `run` when the command `barrier` would answer. */
@@ -173,7 +174,7 @@ export type ToWorker =
   | { readonly kind: 'maps'; readonly commands: readonly MapCommand[] }
   | { readonly kind: 'found'; readonly id: number; readonly result: SourceResult }
   /** The program's thread blocks until `done` is set (process-end.ts). */
-  | { readonly kind: 'exiting'; readonly deposits: readonly Deposit[]; readonly done: Int32Array }
+  | { readonly kind: 'exiting'; readonly args: RuntimeCommands['sendLast']['args']; readonly done: Int32Array }
   | { readonly kind: 'taken' }
   | { readonly kind: 'recovered' };
 

@@ -7,6 +7,7 @@ import type { WarningCode } from '../../core/util/errors.ts';
 import { BATCH_ENTRY_BYTES, countEntries, endOfEntry } from '../../core/wire/batch.ts';
 import { STATUS } from '../../core/wire/constants.ts';
 import type { RequestEvent, RequestLayer } from '../api/calls/requests.ts';
+import type { ListenerCalls } from '../api/topics/listener-calls.ts';
 import type { Subscriptions } from '../api/topics/topics.ts';
 import { checkEventNames } from '../input/mistakes.ts';
 import { type Member, toMember } from '../members/member.ts';
@@ -92,13 +93,15 @@ export class Dispatch {
   readonly held = new HeldEvents();
   isReachable = true;
   readonly #cluster: Emitter;
+  readonly #listeners: ListenerCalls;
   readonly #logger: Logger;
   readonly #now: () => number;
   readonly #receivers: Receivers;
   #rejoinedMs = Number.NEGATIVE_INFINITY;
 
-  constructor(cluster: Emitter, logger: Logger, now: () => number, receivers: Receivers) {
+  constructor(cluster: Emitter, listeners: ListenerCalls, logger: Logger, now: () => number, receivers: Receivers) {
     this.#cluster = cluster;
+    this.#listeners = listeners;
     this.#logger = logger;
     this.#now = now;
     this.#receivers = receivers;
@@ -127,7 +130,7 @@ export class Dispatch {
       case 'layer': {
         const message = { layer: event.layer, from: event.from, data: event.payload };
         this.streams.publish(name, { type: 'layer', message });
-        cluster.emit('layer', message);
+        this.#tell('layer', message);
         return;
       }
       case 'revised':
@@ -139,14 +142,14 @@ export class Dispatch {
       case 'message': {
         const message = messageOf(event);
         this.streams.publish(name, { type: 'message', message });
-        cluster.emit('message', message);
+        this.#tell('message', message);
         return;
       }
       case 'conflict': {
         const conflict = { member: toMember(event.member, name), other: formatAddress(event.other) };
         logConflict(this.#logger, name, conflict);
         this.streams.publish(name, { type: 'conflict', conflict });
-        cluster.emit('conflict', conflict);
+        this.#tell('conflict', conflict);
         return;
       }
       default: {
@@ -167,7 +170,11 @@ export class Dispatch {
 
   #emit(type: MemberEventName, member: Member): void {
     if (this.streams.areRead) this.streams.publish(this.#cluster.name, { type, member });
-    this.#cluster.emit(type, member);
+    this.#tell(type, member);
+  }
+
+  #tell<K extends keyof ClusterEventMap>(type: K, ...args: ClusterEventMap[K]): void {
+    this.#listeners.emit(this.#cluster, type, ...args);
   }
 
   #deliverFeature(feature: FeatureEvent): void {
@@ -194,7 +201,7 @@ export class Dispatch {
         this.held.release(from, feature.lane);
         return;
       case 'progress':
-        cluster.emit('progress', { from, done: feature.done, size: feature.size });
+        this.#tell('progress', { from, done: feature.done, size: feature.size });
         return;
       case 'question':
       case 'request':
@@ -211,7 +218,7 @@ export class Dispatch {
         this.#receivers.zone(feature.zone, feature.isLost);
         logZone(this.#logger, cluster.name, event);
         this.streams.publish(cluster.name, event);
-        cluster.emit(event.type, event.zone);
+        this.#tell(event.type, event.zone);
         return;
       }
       default:
@@ -224,6 +231,6 @@ export class Dispatch {
     if (this.#now() - this.#rejoinedMs < SAME_ABSENCE_MS) return;
     this.#rejoinedMs = this.#now();
     this.#logger.warn({ cluster: cluster.name }, 'this node was declared dead, and is a member again');
-    cluster.emit('rejoined');
+    this.#tell('rejoined');
   }
 }

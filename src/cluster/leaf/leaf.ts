@@ -362,10 +362,10 @@ export class Leaf extends EventEmitter<LeafEventMap> implements AsyncDisposable 
    * Running listeners get five seconds. So do published messages, whose promises reject after that.
    */
   async leave(): Promise<void> {
-    const { calls, index } = this.#subscriber.subscriptions;
+    const { calls } = this.#subscriber.subscriptions;
     calls.beginEnd(this.#warnOfFailure);
     this.#subscriber.stop();
-    if (index.size > 0 && !(await within(systemClock(false), LISTENERS_MS, calls.running.finished())))
+    if (!calls.running.isIdle && !(await within(systemClock(false), LISTENERS_MS, calls.running.finished())))
       this.#warnOfEnd(
         `this leaf stops before these have finished: ${calls.running.giveUp(calls.running.begun).join(', ')}`,
       );
@@ -447,7 +447,7 @@ export class Leaf extends EventEmitter<LeafEventMap> implements AsyncDisposable 
   #onEvent(event: LeafEvent): void {
     if (event.type === 'message') {
       const { from, payload, via } = event;
-      this.emit('message', { from, data: payload.slice(), via });
+      this.#subscriber.subscriptions.calls.emit(this, 'message', { from, data: payload.slice(), via });
     } else if (event.type === 'nameTaken') this.#isNameTaken = true;
     else if (event.type === 'farewell') {
       const farewell = parseFarewell(event.data);
@@ -459,7 +459,7 @@ export class Leaf extends EventEmitter<LeafEventMap> implements AsyncDisposable 
     } else {
       const core = formatAddress(event.core);
       this.#log('info', { core }, event.type === 'attached' ? 'leaf attached' : 'leaf detached');
-      this.emit(event.type, core);
+      this.#subscriber.subscriptions.calls.emit(this, event.type, core);
     }
   }
 

@@ -21,6 +21,7 @@ import { isFullyEncrypted } from '../../features/layers/messages/key-steps.ts';
 import { messages, type Unicast } from '../../features/layers/messages/messages.ts';
 import { topics } from '../../features/layers/topics/index.ts';
 import { sendDeposits } from '../../features/shards/deposits.ts';
+import { sendUnrouted, type Unrouted } from '../../features/topics/last-messages.ts';
 import { stopped } from '../bridge/abort.ts';
 import { layerCallerOf, type RuntimeCommandName, type RuntimeCommands } from '../bridge/bridge.ts';
 import { checkBroadcast, checkLeafMessage, checkTopicMessage, deliveryOf } from '../bridge/delivery.ts';
@@ -303,21 +304,26 @@ export class CommandRunner {
       throw new HearsayError('ERR_KEY_NOT_FOUND', `keys.change: this node has no key ${key}; add the key first`);
     },
     surveyKeys: async () => surveyKeys(this.#keyPort()),
-    sendLast: async (deposits) => {
-      await Promise.all([this.#sendLast(), sendDeposits(this.#driver.lastCalls(), this.#driver.clock, deposits)]);
+    sendLast: async (unrouted, deposits) => {
+      await Promise.all([
+        this.#sendLast(unrouted),
+        sendDeposits(this.#driver.lastCalls(), this.#driver.clock, deposits),
+      ]);
     },
-    stop: async () => {
-      const pushed = this.#sendLast();
+    stop: async (unrouted = []) => {
+      const pushed = this.#sendLast(unrouted);
       if (pushed) await pushed;
       await this.#driver.stop();
     },
   };
 
   /** Returns undefined when there is nothing to wait for. */
-  #sendLast(): Promise<unknown> | undefined {
+  #sendLast(unrouted: readonly Unrouted[]): Promise<unknown> | undefined {
+    const { clock, lastCalls } = this.#driver;
     const pushed = this.#pushLast();
-    if (!pushed && this.#diverted.size === 0) return undefined;
-    return within(this.#driver.clock, LAST_PUSHES_MS, Promise.all([pushed, ...this.#diverted]));
+    const sent = [...this.#diverted, ...unrouted.map((one) => sendUnrouted(lastCalls().raw, clock, one))];
+    if (!pushed && sent.length === 0) return undefined;
+    return within(clock, LAST_PUSHES_MS, Promise.all([pushed, ...sent]));
   }
 
   #pushLast(): Promise<void> | undefined {

@@ -76,7 +76,7 @@ export function runEngineThread(): void {
         Atomics.store(message.done, 0, 1);
         Atomics.notify(message.done, 0);
       };
-      runtime.call('sendLast', message.deposits).then(release, release);
+      runtime.call('sendLast', ...message.args).then(release, release);
       return;
     }
     if (message.kind === 'recovered') {

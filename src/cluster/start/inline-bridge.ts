@@ -35,7 +35,7 @@ class InlineBridge implements Bridge {
   }
 
   exiting(): undefined {
-    this.call('sendLast', []).catch(() => undefined);
+    this.call('sendLast', [], []).catch(() => undefined);
   }
 
   barrier(run: () => void): void {

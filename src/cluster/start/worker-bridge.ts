@@ -13,7 +13,6 @@ import { nodeCipher, systemNonces } from '../../core/wire/crypto.ts';
 import { Keyring } from '../../core/wire/keyring.ts';
 import type { LinkKeys } from '../../core/wire/link.ts';
 import type { MapCommand } from '../../features/layers/maps.ts';
-import type { Deposit } from '../../features/shards/deposits.ts';
 import { stopped } from '../bridge/abort.ts';
 import type {
   Bridge,
@@ -208,10 +207,10 @@ export class WorkerBridge implements Bridge {
     if (!this.#closing) this.#port.postMessage((packSends(commands) ?? { kind: 'maps', commands }) satisfies ToWorker);
   }
 
-  exiting(deposits: readonly Deposit[]): Int32Array | undefined {
+  exiting(...args: RuntimeCommands['sendLast']['args']): Int32Array | undefined {
     if (this.#closing) return undefined;
     const done = new Int32Array(new SharedArrayBuffer(4));
-    this.#port.postMessage({ kind: 'exiting', deposits, done } satisfies ToWorker);
+    this.#port.postMessage({ kind: 'exiting', args, done } satisfies ToWorker);
     return done;
   }
 

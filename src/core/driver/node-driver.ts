@@ -35,6 +35,7 @@ export class NodeDriver {
   /** Broadcasts have links of their own, so that maps and requests do not queue behind them. */
   #broadcastLinks: LayerLinks | undefined;
   #leases: LeaseProbes | undefined;
+  #lastCalls: EngineCalls | undefined;
   /**
    * Enables the watch connection, which detects the crash of another member (see CrashWatch). Set it in environments
    * where the end of a process closes its connections.
@@ -103,9 +104,10 @@ export class NodeDriver {
     return this.watchesForCrashes && member !== undefined && hasEnded(this.#streams, member.address);
   }
 
-  /** Opens calls to other members' programs on the engine's thread, for a process that exits. They are never stopped. */
+  /** Links to other members' programs that run on the engine's thread, for a node whose own program is ending. */
   lastCalls(): Calls {
-    return new EngineCalls(this.engine, this.#world, LINK.program, () => undefined).calls;
+    this.#lastCalls ??= new EngineCalls(this.engine, this.#world, LINK.program, () => undefined);
+    return this.#lastCalls.calls;
   }
 
   /** Calls the engine, then does what it asks for. */
@@ -186,6 +188,7 @@ export class NodeDriver {
     this.#openLayerLinks?.stop();
     this.#broadcastLinks?.stop();
     this.#leases?.stop();
+    this.#lastCalls?.stop();
     this.#watch?.stop();
     this.#stopHeartbeats?.();
   }

@@ -13,6 +13,14 @@ export interface Consumer {
   fellBehind(): void;
 }
 
+/** @internal Makes a buffer merge its entries when they have waited for too long. */
+export interface Patience {
+  /** Calls `run` when that time has passed. Returns a function that cancels it. */
+  after(run: () => void): () => void;
+  /** Called for the first entry that is skipped. */
+  onSkip(): void;
+}
+
 /** @internal What holds a buffer's entries. */
 export interface EventQueue<T> {
   readonly size: number;
@@ -74,11 +82,16 @@ export class EventBuffer<T> implements AsyncIterableIterator<T> {
   consumer: Consumer | undefined;
   /** @internal Makes a queue that merges entries. A full buffer uses one until its consumer has caught up. */
   merging: (() => SkippingQueue<T>) | undefined;
+  /** @internal It needs `merging`. */
+  patience: Patience | undefined;
   /** Entries lost or skipped because the consumer was too slow. */
   dropped = 0;
   /** The part of the queue's `skipped` that `dropped` includes. */
   #skipped = 0;
   #hasWarned = false;
+  /** How many of the entries that waited when the timer of `patience` began are still waiting. */
+  #timed = 0;
+  #cancelTimer: (() => void) | undefined;
 
   /**
    * @internal `bytesOf` returns the size of an entry's data, which counts towards `capacityBytes`. An empty buffer
@@ -97,6 +110,11 @@ export class EventBuffer<T> implements AsyncIterableIterator<T> {
     this.#onClose = onClose;
   }
 
+  /** @internal The number of entries that wait. */
+  get size(): number {
+    return this.#items.size;
+  }
+
   /** @internal Adds an entry. Only the producer calls it. */
   push(item: T): void {
     if (this.#closed) return;
@@ -108,6 +126,7 @@ export class EventBuffer<T> implements AsyncIterableIterator<T> {
     }
     this.#items.push(item);
     this.#countSkipped();
+    if (!this.#cancelTimer) this.#time();
     if (!this.#isOverfull || this.#pace === 'burst') return;
     if (this.#pace === 'behind' || !this.consumer) this.#dropExcess();
     else {
@@ -124,13 +143,27 @@ export class EventBuffer<T> implements AsyncIterableIterator<T> {
     return size > this.#capacity || (size > 1 && bytes + size * BUFFER_ENTRY_BYTES > this.#capacityBytes);
   }
 
-  #dropExcess(): void {
+  /** A timer cannot fire before a consumer that awaits nothing has taken all entries, even after a long task. */
+  #time(): void {
+    this.#timed = this.size;
+    this.#cancelTimer = this.patience?.after(() => {
+      this.#cancelTimer = undefined;
+      if (this.#timed > 0) this.#merge();
+      if (this.size > 0) this.#time();
+      this.#countSkipped();
+    });
+  }
+
+  #merge(): void {
     const plain = this.#items;
-    if (this.merging && this.#isOverfull && plain instanceof PlainQueue) {
-      this.#items = this.merging();
-      this.#skipped = 0;
-      while (plain.size > 0) this.#items.push(plain.shift() as T);
-    }
+    if (!this.merging || !(plain instanceof PlainQueue)) return;
+    this.#items = this.merging();
+    this.#skipped = 0;
+    while (plain.size > 0) this.#items.push(plain.shift() as T);
+  }
+
+  #dropExcess(): void {
+    if (this.#isOverfull) this.#merge();
     while (this.#isOverfull) {
       if ('skipOne' in this.#items && this.#items.skipOne()) continue;
       this.#items.shift();
@@ -144,14 +177,17 @@ export class EventBuffer<T> implements AsyncIterableIterator<T> {
 
   #countSkipped(): void {
     if (!('skipped' in this.#items)) return;
+    const isFirst = this.dropped === 0 && this.#items.skipped > 0;
     this.dropped += this.#items.skipped - this.#skipped;
     this.#skipped = this.#items.skipped;
+    if (isFirst) this.patience?.onSkip();
   }
 
   /** Ends the iteration after the buffered entries have been read. */
   close(): void {
     if (this.#closed) return;
     this.#closed = true;
+    this.#cancelTimer?.();
     for (const waiter of this.#waiting) waiter({ value: undefined, done: true });
     this.#waiting = [];
     this.#onClose();
@@ -160,6 +196,7 @@ export class EventBuffer<T> implements AsyncIterableIterator<T> {
   /** The oldest buffered entry, or else the next one to arrive. */
   next(): Promise<IteratorResult<T>> {
     const item = this.#items.shift();
+    this.#timed--;
     if (item !== undefined) return Promise.resolve({ value: item, done: false });
     if (!(this.#items instanceof PlainQueue)) this.#items = new PlainQueue(this.#bytesOf);
     if (this.#closed) return Promise.resolve({ value: undefined, done: true });
@@ -173,8 +210,8 @@ export class EventBuffer<T> implements AsyncIterableIterator<T> {
     return Promise.resolve({ value: undefined, done: true });
   }
 
-  /** Returns the buffer itself, for `for await`. */
-  [Symbol.asyncIterator](): this {
+  /** Lets `for await` read the buffer. */
+  [Symbol.asyncIterator](): AsyncIterableIterator<T> {
     return this;
   }
 }

@@ -33,6 +33,10 @@ export class Sender implements SenderPort {
   readonly pool: WorkerPool;
   /** Set whenever a job settles. */
   wasUsed = true;
+  /** The number of jobs that have not settled. */
+  unsettled = 0;
+  /** Set by settled(). It waits for the jobs up to this serial, of which `count` have not settled. */
+  #wait: { readonly serial: number; count: number; readonly resolve: () => void } | undefined;
   readonly #signals = new WatchedSignals<Job>((job, signal) => this.#abort(job, signal));
   readonly #counters = { finished: 0, failed: 0, repeated: 0 };
   readonly #recentFinished = new RateCounter(RECENT_MS);
@@ -80,6 +84,14 @@ export class Sender implements SenderPort {
     this.#intercepted++;
     const result = interceptors.around(call, () => this.#enqueue(json, size, settings, headers));
     return clock.during(result.finally(() => this.#intercepted--));
+  }
+
+  /** Resolves when the jobs that were submitted so far have settled. An earlier call then never resolves. */
+  settled(): Promise<void> | undefined {
+    if (this.unsettled === 0) return undefined;
+    return new Promise((resolve) => {
+      this.#wait = { serial: this.channel.serials.job, count: this.unsettled, resolve };
+    });
   }
 
   resolve(job: Job, result: unknown): void {
@@ -151,6 +163,7 @@ export class Sender implements SenderPort {
     if (this.#bytes + cost > JOB_QUEUE_BYTES)
       throw this.channel.error('ERR_SEND_QUEUE_FULL', `the queue is full, with ${this.waiting} waiting jobs`);
     this.#bytes += cost;
+    this.unsettled++;
     return new Promise((resolve, reject) => {
       const job: Job = {
         text,
@@ -205,6 +218,8 @@ export class Sender implements SenderPort {
     job.isSettled = true;
     this.wasUsed = true;
     this.#bytes -= job.cost;
+    this.unsettled--;
+    if (this.#wait && job.serial <= this.#wait.serial && --this.#wait.count === 0) this.#wait.resolve();
     if (job.settings.signal) this.#signals.delete(job.settings.signal, job);
     return true;
   }

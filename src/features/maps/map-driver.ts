@@ -131,14 +131,16 @@ export class MapDriver {
     this.readMembers();
   }
 
-  /** Hands the maps to other members before this node leaves. Gives up when no record was sent for `idleMs`. */
-  handOver(idleMs: number, done: () => void): void {
+  /** Hands the maps to other members before this node leaves. */
+  handOver(done: () => void): void {
     const isAnyOther = (test: (member: MemberLike) => boolean): boolean =>
       this.#port.members().some((member) => member.name !== this.node && test(member));
     // A member that has just left may have let a newcomer join, of whom we have yet to hear.
     const mayGetSuccessor = (): boolean =>
       isAnyOther((member) => isLiving(member) || this.#peers.hasJustLeft(this.#now(), member));
-    this.#replicator.handOver(this.#now(), { idleMs, mayGetSuccessor }, () => isAnyOther(isLiving), done);
+    const hasCompany = (leaving: ReadonlySet<string>): boolean =>
+      isAnyOther((member) => isLiving(member) && !leaving.has(member.name));
+    this.#replicator.handOver(this.#now(), mayGetSuccessor, hasCompany, done);
     this.#wake();
   }
 

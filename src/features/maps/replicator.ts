@@ -17,7 +17,7 @@ import { recurringText } from './recurring-text.ts';
 import { ReplicatedMap } from './replicated-map.ts';
 import { BODY, isLaterKind, RECORDS } from './replication/body.ts';
 import { ClusterClock } from './replication/cluster-clock.ts';
-import type { HandoverOutcome, HandoverRequest } from './replication/exchange/handover.ts';
+import type { HandoverOutcome } from './replication/exchange/handover.ts';
 import {
   DIRECTORY,
   DIRECTORY_LIMITS,
@@ -604,9 +604,14 @@ export class Replicator {
 
   /**
    * Calls `done` when each map has been handed to another member, or that has failed. `hasCompany` is true when the
-   * cluster has another live member.
+   * cluster has another live member besides the given ones.
    */
-  handOver(nowMs: number, request: Omit<HandoverRequest, 'done'>, hasCompany: () => boolean, done: () => void): void {
+  handOver(
+    nowMs: number,
+    mayGetSuccessor: () => boolean,
+    hasCompany: (leaving: ReadonlySet<string>) => boolean,
+    done: () => void,
+  ): void {
     let left = this.#maps.size + 1;
     const step = (): void => {
       if (--left === 0) done();
@@ -617,14 +622,14 @@ export class Replicator {
         open.handedOver = undefined;
         step();
       };
-      const finish = (outcome: HandoverOutcome): void => {
+      const finish = (outcome: HandoverOutcome, leaving: ReadonlySet<string> = new Set()): void => {
         const { sharedValues } = replica.store.capacity;
         // A program that closes the last replica of a map means to end it.
         const isLost = outcome === 'failed' || (outcome === 'last' && !map.isClosed);
-        if (isLost && sharedValues > 0 && hasCompany()) this.#options.notHandedOver?.(map.name, sharedValues);
+        if (isLost && sharedValues > 0 && hasCompany(leaving)) this.#options.notHandedOver?.(map.name, sharedValues);
         open.handedOver?.();
       };
-      replica.handOver(nowMs, { ...request, done: finish });
+      replica.handOver(nowMs, { mayGetSuccessor, done: finish });
     }
     step();
   }

@@ -14,6 +14,8 @@ export interface RegistryPort {
   members(): readonly RegistryMember[];
   /** See Bridge.afterWork(). */
   readonly afterWork?: () => void;
+  /** Makes the end of the node wait for the loops over this iterator. */
+  readonly followLoops?: <I extends AsyncIterator<unknown>>(iterator: I, source: string) => I;
   /** Estimated round trips to other members, ms, by name. */
   distances(): Promise<Iterable<readonly [member: string, ms: number]>>;
   readonly zoneOf: ZoneReader;

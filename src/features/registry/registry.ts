@@ -247,7 +247,8 @@ export class Registry<S extends ServicesOf<S> = Services> {
     options: InstanceFilter & { readonly signal?: AbortSignal | undefined } = {},
   ): AsyncGenerator<InstanceChange<S[N]>, void, undefined> {
     const { signal, ...filter } = readOptions('watch()', options, { ...FILTER, signal: AS_IS });
-    return this.#watch(name, filter, signal);
+    const changes = this.#watch(name, filter, signal);
+    return this.#host.followLoops?.(changes, `watch() of service ${JSON.stringify(name)}`) ?? changes;
   }
 
   async *#watch<N extends keyof S & string>(

@@ -51,6 +51,7 @@ interface Call {
   cancelPause: (() => void) | undefined;
   cancelTimeout: (() => void) | undefined;
   isLate: boolean;
+  onEnd: (() => void) | undefined;
 }
 
 /** A host that is not a shard's target is about to hand the shard over, so its answer counts only for this long, ms. */
@@ -143,6 +144,7 @@ export class Caller {
         cancelPause: undefined,
         cancelTimeout: undefined,
         isLate: false,
+        onEnd: undefined,
       };
       counters.calls++;
       this.#calls.add(call);
@@ -157,6 +159,11 @@ export class Caller {
         call.cancelTimeout = clock.after(timeoutMs, () => this.#giveUp(call, `no reply within ${timeoutMs} ms`));
       this.#try(call, undefined);
     });
+  }
+
+  /** For each call that is open now, a promise of its end. Call it only once. */
+  ends(): Promise<void>[] {
+    return [...this.#calls].map((call) => new Promise((resolve) => (call.onEnd = resolve)));
   }
 
   stop(): void {
@@ -295,6 +302,7 @@ export class Caller {
     this.latency.add(nowMs - call.beganMs);
     this.recentCalls.add(nowMs);
     this.#calls.delete(call);
+    call.onEnd?.();
     this.#bytes -= call.body.length + CALL_COST_BYTES;
   }
 }

@@ -53,6 +53,11 @@ export abstract class Outlet {
     return this.#chunks.first?.serial ?? Number.POSITIVE_INFINITY;
   }
 
+  /** The chunks that wait, the oldest first. */
+  get waiting(): Uint8Array[] {
+    return Array.from({ length: this.#chunks.size }, (_, i) => (this.#chunks.at(i) as Queued).chunk);
+  }
+
   get holdsUpPublisher(): boolean {
     return !this.isSlow && this.#bytes >= HIGH_WATER_BYTES;
   }

@@ -2,6 +2,7 @@ import { within } from '../../core/util/deadline.ts';
 import { HearsayError } from '../../core/util/errors.ts';
 import { SharedBudget } from '../../core/util/shared-budget.ts';
 import { Confirmations, Flushes, type OnWait } from './confirmations.ts';
+import type { Unrouted } from './last-messages.ts';
 import type { GapNotices } from './notices.ts';
 import { LocalOutlet, type Outlet } from './outlet.ts';
 import type { TopicsPort } from './port.ts';
@@ -297,6 +298,15 @@ export class Publisher implements RemoteHost {
     const first = Math.min(...owed.map(({ firstOwed }) => firstOwed));
     await this.notices.sendLast(members, lossesSince(this.recent.snapshot, first, clock.now()));
     return members;
+  }
+
+  /** For a member that stops or exits: writes what its links take, and returns the messages that wait for a link. */
+  unrouted(): Unrouted[] {
+    this.commit();
+    const waiting = this.isLeaving ? [] : [...this.#takingEverything];
+    return waiting
+      .filter(({ mode, isEmpty, member }) => mode === 'unknown' && !isEmpty && !this.port.isAway(member))
+      .map(({ member, waiting: chunks }) => ({ member, chunks }));
   }
 
   stop(): void {

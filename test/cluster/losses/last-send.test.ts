@@ -1,7 +1,7 @@
 // @module-tag long
-// An unawaited send() without options as the last act of a process.
+// A publish(), or an unawaited send() without options, as the last act of a process.
 import { describe, expect, it, vi } from 'vitest';
-import { startNode } from '../../helpers/clusters.ts';
+import { startNode, startNodes } from '../../helpers/clusters.ts';
 import { runMember } from './member.ts';
 
 const ENDS = ['await cluster.stop()', 'await cluster.leave()', 'await cluster.shutdown()', 'process.exit()'];
@@ -32,4 +32,24 @@ describe.each(['worker', 'inline'])('with the engine on the %s thread', (thread)
     await receiver.stop();
     expect(got.sort((a, b) => a - b)).toEqual(Array.from({ length: 50 }, (_, i) => i));
   });
+});
+
+it.each([
+  ['worker', 'await', 'process.exit()'],
+  ['worker', '', 'process.exit()'],
+  ['worker', 'await', 'await cluster.stop()'],
+  ['inline', 'await', 'await cluster.stop()'],
+])('the first messages of a script arrive once and in order: %s, %s publish(), %s', async (thread, wait, end) => {
+  const receivers = await startNodes(['seed', 'other'], { profile: 'fast' });
+  const got = receivers.map((receiver) => {
+    const numbers: number[] = [];
+    receiver.subscribe('t', ({ data }) => numbers.push(data[0]));
+    return numbers;
+  });
+  const script = runMember(
+    { thread, seeds: [receivers[0].self.address] },
+    `for (let i = 0; i < 5; i++) ${wait} cluster.publish('t', Uint8Array.of(i)); ${end};`,
+  );
+  expect([await script.ended(), script.output]).toEqual([0, '']);
+  await vi.waitFor(() => expect(got).toEqual(receivers.map(() => [0, 1, 2, 3, 4])), 10_000);
 });

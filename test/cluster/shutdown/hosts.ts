@@ -15,10 +15,11 @@ function counting(end) {
     const counters = actors(scene.witness, 'counters', COUNTERS);
     await counters.shards.settled();
     const add = (_, i) => counters.get(`${i}`, { timeoutMs: 60_000 }).add();
-    const addAll = async () => [...new Set(await Promise.all(Array.from({ length: 100 }, add)))].sort();
+    const addAll = async () => [...new Set(await Promise.all(Array.from({ length: 100 }, add)))];
     await addAll();
     await end(scene);
     const code = await scene.program.ended();
+    await counters.shards.settled();
     const said = scene.program.output.match(/^(\w*Error: [\w ]+|own.*)/gm) ?? [];
     return [await addAll(), code ?? scene.program.endingSignal, ...said];
   };

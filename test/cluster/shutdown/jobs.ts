@@ -24,6 +24,22 @@ export const JOB_ROWS: Row[] = [
     expected: ['row', clean('pool ended')],
   })),
   {
+    name: 'the jobs that a server has accepted run before its process exits',
+    program: `${JOBS}
+      const server = await listen(http.createServer((_, response) => (jobs(cluster, 'q').submit(0), response.end('accepted'))));
+      cluster.shutdownOnSignals({ close: server });`,
+    async observe(scene) {
+      let count = 0;
+      const answers = await Promise.all(Array.from({ length: 40 }, () => scene.body()));
+      const ending = scene.ending();
+      jobs(scene.witness, 'q').work(() => new Promise((resolve) => setTimeout(resolve, 20, ++count)), {
+        concurrency: 1,
+      });
+      return [new Set(answers), await ending, count];
+    },
+    expected: [new Set(['accepted']), clean(), 40],
+  },
+  {
     name: 'a job that hangs holds the later entries until `timeoutMs`',
     program: `${JOBS}
       const worker = jobs(cluster, 'q').work(() => new Promise(() => log('busy')));

@@ -51,6 +51,44 @@ export const WORK_ROWS: Row[] = [
     expected: clean('pool ended'),
   })),
   {
+    name: 'a listener and two loops save all that they were handed before the pool ends',
+    program: `
+      const counts = [0, 0, 0];
+      const save = (i, ms) => pool.query(ms).then(() => counts[i]++);
+      let messages = 0;
+      cluster.on('message', async () => (++messages === 200 && log('busy messages'), await signalled, save(0, 300)));
+      const map = cluster.map('m').on('change', () => map.size === 200 && log('busy changes'));
+      (async () => { for await (const { type } of cluster.events()) if (type === 'message') await signalled, await save(1, 2); })();
+      (async () => { for await (const _ of map.subscribe()) await signalled, await save(2, 2); })();
+      cluster.shutdownOnSignals({ close: [pool.end, () => log(...counts)] });`,
+    async observe(scene) {
+      for (let i = 0; i < 200; i++) {
+        void scene.witness.send('a', '');
+        scene.witness.map('m').set(`${i}`, '');
+      }
+      await Promise.all([scene.until('busy messages'), scene.until('busy changes')]);
+      return scene.ending();
+    },
+    expected: clean('pool ended', '200 200 200'),
+  },
+  {
+    name: 'a member leaves beside a holder of its map that computes for 6 s, and warns of no loss',
+    program: `
+      const { Worker } = await import('node:worker_threads');
+      const map = cluster.map('m');
+      const code = \`const { Cluster } = require('hearsay');
+        Cluster.start({ name: 'b', bind: '127.0.0.1:0', seeds: ['\${cluster.self.address}'], profile: 'lan' }).then(async (b) => {
+          await b.map('m').synced();
+          require('node:worker_threads').parentPort.postMessage(0);
+          Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 6000);
+        });\`;
+      await once(new Worker(code, { eval: true }), 'message');
+      map.set('k', 'v');
+      cluster.shutdownOnSignals();`,
+    observe: (scene) => scene.ending(),
+    expected: clean(),
+  },
+  {
     name: 'a file has every message that was delivered, and no write follows its end',
     program: `
       const fs = await import('node:fs');

@@ -133,6 +133,12 @@ export class ClusterShards {
     this.#groups?.onZoneChange();
   }
 
+  /** Resolves when this member's open calls have ended. Returns undefined without any. */
+  callsEnded(): Promise<unknown> | undefined {
+    const ends = this.#openGroups.flatMap(({ caller }) => caller.ends());
+    return ends.length > 0 ? Promise.all(ends) : undefined;
+  }
+
   /** Drains everything that this member hosts. Returns undefined when it hosts nothing. */
   drain(): Promise<unknown> | undefined {
     return this.#onHosts((host) => host.drain(undefined));

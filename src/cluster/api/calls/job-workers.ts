@@ -1,6 +1,8 @@
 import type { Clock } from '../../../core/util/clock.ts';
+import { rethrow } from '../../../core/util/error-helpers.ts';
 import type { Interceptors } from '../../../features/shards/interceptors.ts';
 import type { Warn } from '../../events/logger.ts';
+import type { RunningCalls } from '../shutdown/running-calls.ts';
 
 /** The jobs of one name at one member. Each job counts at its sender, and while it runs also at its worker. */
 export interface JobStats {
@@ -41,6 +43,10 @@ interface WorkerControl {
 interface JobsState {
   readonly stats: JobStats[] | undefined;
   readonly names: string[];
+  /** The numbers of this member's own jobs that have not settled, for each name that has any. */
+  readonly unsettled: readonly (readonly [name: string, count: number])[];
+  /** Resolves when those have settled, or only those for which this member has a worker. Undefined without any. */
+  settled(which: 'all' | 'local'): Promise<unknown> | undefined;
   stop(): void;
 }
 
@@ -51,12 +57,14 @@ export class JobWorkers {
   readonly clock: Clock;
   readonly interceptors: Interceptors;
   readonly warn: Warn;
+  readonly #running: RunningCalls;
   readonly #open = new Map<Worker, WorkerControl>();
 
-  constructor(clock: Clock, interceptors: Interceptors, warn: Warn) {
+  constructor(clock: Clock, interceptors: Interceptors, warn: Warn, running: RunningCalls) {
     this.clock = clock;
     this.interceptors = interceptors;
     this.warn = warn;
+    this.#running = running;
   }
 
   get size(): number {
@@ -67,6 +75,11 @@ export class JobWorkers {
   add(worker: Worker, control: WorkerControl): () => void {
     this.#open.set(worker, control);
     return () => void this.#open.delete(worker);
+  }
+
+  /** Settles like the result of a callback of submit(), and makes the end of this member wait for it. */
+  watch(result: unknown, callback: string, name: string): unknown {
+    return result instanceof Promise ? this.#running.watch(result, `${callback} callback`, name, rethrow) : result;
   }
 
   has(worker: unknown): boolean {

@@ -297,7 +297,7 @@ export class Requests {
 
   async #saveKeys(): Promise<Reply> {
     try {
-      await this.keySaver?.();
+      await this.#running.watch(this.keySaver?.(), 'listener', 'keys', rethrow);
       return { outcome: OUTCOME.answer, data: new Uint8Array(0) };
     } catch (error) {
       return failed(`cannot save its keys: ${errorMessage(error)}`);

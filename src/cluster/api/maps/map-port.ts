@@ -47,7 +47,7 @@ function mapWarnings(node: string, clock: Clock, warn: Warn): MapProblems {
       warn(
         'HEARSAY_SLOW_LISTENER',
         { map },
-        `the listeners of map ${JSON.stringify(map)} are behind, and skip overwritten values; for every change, read a subscribe() loop that awaits its work`,
+        `the listeners of map ${JSON.stringify(map)} are behind, and skip overwritten values; for every change, read a subscribe() loop with a large \`capacity\``,
       ),
     notHandedOver: (map, values) =>
       warn(

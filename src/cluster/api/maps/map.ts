@@ -28,12 +28,15 @@ import { MAGIC, MAGIC_BYTES_MAX, newerVersionProblem } from '../../../features/m
 import { consumerOf } from '../../events/event-streams.ts';
 import type { Warn } from '../../events/logger.ts';
 import { checkEventNames, type EventNames } from '../../input/mistakes.ts';
+import type { ListenerCalls } from '../topics/listener-calls.ts';
 import { readStart, writeAtomically } from './atomic-file.ts';
 
 /** Timeout of an anti-entropy exchange with another member, ms. Normally the exchange ends by itself earlier. */
 const EXCHANGE_TIMEOUT_MS = 60_000;
 /** How long restore() waits for the comparison with other members, ms. */
 const VERIFY_MS = 5000;
+/** A loop skips overwritten values once a change has waited this long for it, ms. */
+const BEHIND_MS = 1000;
 
 export interface RestoreResult extends RestoredSnapshot {
   /**
@@ -51,9 +54,10 @@ export interface SubscribeOptions {
   /** Ends the iteration. */
   readonly signal?: AbortSignal | undefined;
   /**
-   * Maximum number of changes that are buffered for a slow consumer. Default: as many as fit into 64 MiB. A full buffer
+   * Maximum number of changes that are buffered for a slow consumer. The buffer also holds at most 64 MiB. A full buffer
    * skips overwritten values. If that is not enough, the oldest changes are dropped with a warning. Both count in
-   * `dropped`. A `for await` loop whose body awaits nothing gets every change.
+   * `dropped`. Without this option, a loop also skips overwritten values when it is over a second behind. A `for await`
+   * loop whose body awaits nothing gets every change.
    */
   readonly capacity?: number | undefined;
 }
@@ -86,6 +90,7 @@ export class ClusterMap extends EventEmitter<ClusterMapEvents> {
   readonly #clock: Clock;
   readonly #buffers = new PrefixIndex<EventBuffer<MapChange>>();
   readonly #warn: Warn;
+  readonly #listeners: ListenerCalls;
   readonly #forget: () => void;
   #handler: ConflictHandler | undefined;
   /** Callbacks that end the pending calls of synced(). */
@@ -94,19 +99,20 @@ export class ClusterMap extends EventEmitter<ClusterMapEvents> {
   #disk: Promise<unknown> = Promise.resolve();
 
   /** @internal Created by Cluster.map(). */
-  constructor(map: ReplicatedMap, clock: Clock, warn: Warn, forget: () => void) {
+  constructor(map: ReplicatedMap, clock: Clock, warn: Warn, listeners: ListenerCalls, forget: () => void) {
     super();
     checkEventNames('a map', this, { change: true, conflict: true } satisfies EventNames<ClusterMapEvents>);
     this.#map = map;
     this.#clock = clock;
     this.#warn = warn;
+    this.#listeners = listeners;
     this.#forget = forget;
     map.onChange(
       (change) => this.#emitChange(change),
       () => !this.#buffers.isEmpty || this.listenerCount('change') > 0,
     );
     map.onConflict((conflict) => {
-      this.emit('conflict', conflict);
+      listeners.emit(this, 'conflict', conflict);
       return this.#handler?.(conflict);
     });
   }
@@ -251,13 +257,21 @@ export class ClusterMap extends EventEmitter<ClusterMapEvents> {
       bytesIn,
     );
     buffer.merging = () => new MergedChanges();
-    buffer.consumer = consumerOf(`subscribe() of map ${JSON.stringify(this.name)}`, this.#clock, this.#warn);
+    const source = `subscribe() of map ${JSON.stringify(this.name)}`;
+    buffer.consumer = consumerOf(source, this.#clock, this.#warn);
+    if (options.capacity === undefined) {
+      const message = `the loop that reads ${source} is over a second behind, and skips overwritten values; for every change, pass a large \`capacity\``;
+      buffer.patience = {
+        after: (run) => this.#clock.after(BEHIND_MS, run),
+        onSkip: () => this.#warn('HEARSAY_SLOW_LISTENER', { map: this.name }, message),
+      };
+    }
     if (signal?.aborted || this.#map.isClosed) buffer.close();
     else {
       this.#buffers.add(prefix, buffer);
       signal?.addEventListener('abort', close, { once: true });
     }
-    return buffer;
+    return this.#listeners.running.loops.follow(buffer, source, () => buffer.size);
   }
 
   /**
@@ -437,13 +451,13 @@ export class ClusterMap extends EventEmitter<ClusterMapEvents> {
 
   #queue<T>(step: () => Promise<T>): Promise<T> {
     const result = this.#disk.then(step);
-    this.#disk = result.catch(() => undefined);
+    this.#disk = this.#listeners.running.watch(result, 'snapshot', this.name, () => undefined);
     return result;
   }
 
   #emitChange(change: MapChange): void {
     this.#buffers.match(change.key, (buffer) => buffer.push(change));
-    this.emit('change', change);
+    this.#listeners.emit(this, 'change', change);
   }
 }
 

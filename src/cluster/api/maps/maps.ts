@@ -10,13 +10,11 @@ import type { MapUsage } from '../../../features/maps/replicated-map.ts';
 import type { Warn } from '../../events/logger.ts';
 import { invalidValue } from '../../input/describe.ts';
 import type { ClusterSettings } from '../../options.ts';
+import type { ListenerCalls } from '../topics/listener-calls.ts';
 import { ClusterMap } from './map.ts';
 import { MAP_REQUEST_MS, MapHolders } from './map-holders.ts';
 import { answerFrom, type HeldMap, isWrite, type MapRequest } from './map-requests.ts';
 import { StandbyMaps } from './standby.ts';
-
-/** How long a leaving node waits for a handover of its maps that makes no progress, ms. */
-const HAND_OVER_IDLE_MS = 2500;
 
 /**
  * The maps of one Cluster. They are on the application's thread, so that reading and writing are synchronous.
@@ -26,16 +24,18 @@ export class ClusterMaps {
   readonly #driver: MapDriver;
   readonly #clock: Clock;
   readonly #warn: Warn;
+  readonly #listeners: ListenerCalls;
   readonly #maps = new Map<string, HeldMap>();
   readonly #holders: MapHolders;
   /** All requests for a map share one synced(), so that those which time out leave no waiter in the replica. */
   readonly #firstSyncs = new WeakMap<ClusterMap, Promise<number>>();
   #isLeaving = false;
 
-  constructor(driver: MapDriver, clock: Clock, warn: Warn, lostZones: Iterable<string>) {
+  constructor(driver: MapDriver, clock: Clock, warn: Warn, listeners: ListenerCalls, lostZones: Iterable<string>) {
     this.#driver = driver;
     this.#clock = clock;
     this.#warn = warn;
+    this.#listeners = listeners;
     this.#holders = new MapHolders(
       driver,
       clock,
@@ -68,7 +68,7 @@ export class ClusterMaps {
   #open(name: string, options: MapOptions | undefined, isStandby: boolean): HeldMap {
     if (!isWellFormed(name)) throw invalidArgument(invalidValue('map', name, 'a name of well-formed text'));
     const replica = this.#driver.open(name, options, isStandby);
-    const map = new ClusterMap(replica, this.#clock, this.#warn, () => this.#maps.delete(name));
+    const map = new ClusterMap(replica, this.#clock, this.#warn, this.#listeners, () => this.#maps.delete(name));
     const held = { map, options: { ...options } };
     this.#maps.set(name, held);
     return held;
@@ -160,17 +160,13 @@ export class ClusterMaps {
   /**
    * Hands the maps over to other members, then calls `leave` with the remaining time, but with at least half of
    * `timeoutMs`.
-   *
-   * The handover continues for as long as it makes progress. It is abandoned when it has made none for
-   * HAND_OVER_IDLE_MS, or for half of `timeoutMs` if that is shorter.
    */
   beforeLeaving<T>(timeoutMs: number, leave: (timeoutMs: number) => Promise<T>): Promise<T> {
     this.#isLeaving = true;
     this.standbys.stop();
     const beganMs = this.#clock.now();
-    const idleMs = Math.min(HAND_OVER_IDLE_MS, timeoutMs > 0 ? timeoutMs / 2 : HAND_OVER_IDLE_MS);
     const leftMs = (): number => Math.ceil(Math.max(timeoutMs / 2, timeoutMs - (this.#clock.now() - beganMs)));
-    return this.#clock.during(new Promise((resolve) => this.#driver.handOver(idleMs, () => resolve(leave(leftMs())))));
+    return this.#clock.during(new Promise((resolve) => this.#driver.handOver(() => resolve(leave(leftMs())))));
   }
 
   stop(): void {

@@ -8,6 +8,7 @@ import type { ClusterSettings } from '../../options.ts';
 import { distancesTo, roundTripsByName } from '../calls/nearest.ts';
 import type { Requests } from '../calls/requests.ts';
 import type { ClusterNode } from '../node.ts';
+import type { Loops } from '../shutdown/loops.ts';
 
 interface RegistryNode extends ClusterNode {
   ping(member: string): Promise<number>;
@@ -21,6 +22,7 @@ export function openRegistry(
   { profile, tuning }: ClusterSettings,
   warn: RegistryPort['warn'],
   requests: Requests,
+  loops: Loops,
   offers: RegistryPort['offers'],
   options: RegistryOptions | undefined,
 ): Registry {
@@ -35,6 +37,7 @@ export function openRegistry(
     offers,
     members: () => bridge.members(),
     afterWork: () => bridge.afterWork?.(),
+    followLoops: (iterator, source) => loops.follow(iterator, source),
     distances: async () => roundTripsByName(await distancesTo(bridge.members(), cluster)),
     zoneOf: (meta) => zoneOf(meta)?.name,
     ping: (member) => cluster.ping(member),

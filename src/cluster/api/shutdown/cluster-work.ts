@@ -1,4 +1,4 @@
-import { type Clock, TIMER_MS_MAX } from '../../../core/util/clock.ts';
+import { TIMER_MS_MAX, type Timers } from '../../../core/util/clock.ts';
 import { within } from '../../../core/util/deadline.ts';
 import type { WarningCode } from '../../../core/util/errors.ts';
 import type { ClusterShards } from '../calls/cluster-shards.ts';
@@ -15,7 +15,8 @@ export const LEAST_MS = 2500;
 const NAMES_MAX = 5;
 
 export interface WorkingNode {
-  readonly clock: Clock;
+  /** Its timers outlive the node. */
+  readonly lastingClock: Timers;
   readonly shards: ClusterShards;
   readonly pubSub: PubSub;
   readonly leavers: Leavers;
@@ -24,7 +25,7 @@ export interface WorkingNode {
   warn(code: WarningCode, fields: object, message: string): void;
 }
 
-/** Ends what a program does for the cluster: its subscriptions, its running calls, its jobs and its shards. */
+/** Ends what a program does for the cluster: its subscriptions, its running calls and loops, its jobs and its shards. */
 export class ClusterWork {
   readonly #node: WorkingNode;
   readonly #beganMs: number;
@@ -36,7 +37,7 @@ export class ClusterWork {
   /** All waits share `limitMs`. Without it, each wait for calls has as long as a request, and jobs have no limit. */
   constructor(node: WorkingNode, limitMs: number | undefined) {
     this.#node = node;
-    this.#beganMs = node.clock.now();
+    this.#beganMs = node.lastingClock.now();
     this.#callsMs = limitMs === Number.POSITIVE_INFINITY ? UNLIMITED_MS : (limitMs ?? ENTRY_MS);
     this.#jobsMs = limitMs ?? Number.POSITIVE_INFINITY;
     this.#leastMs = limitMs === undefined ? ENTRY_MS : Math.min(limitMs, LEAST_MS);
@@ -45,9 +46,10 @@ export class ClusterWork {
   /** Like end(), but first waits for what runs now, while the subscriptions still bring the replies that it may await. */
   async finish(): Promise<void> {
     const { pubSub, workers } = this.#node;
-    if (pubSub.subscriptions.isUsed) await this.#wait(pubSub.delivered());
+    await this.#wait(pubSub.delivered());
     await this.finishCalls();
     await this.#wait(workers.retire(), this.#jobsMs);
+    await this.#wait(workers.state?.settled('local'), this.#jobsMs);
     await this.end();
   }
 
@@ -56,9 +58,10 @@ export class ClusterWork {
     return this.#ended;
   }
 
-  /** Waits for the calls that run now, and gives up those that are late. */
+  /** Waits for the calls that run now and for the backlog of each loop, and gives up those that are late. */
   async finishCalls(): Promise<void> {
     const { running } = this.#node;
+    running.addLoops();
     const { begun } = running;
     if (running.isIdle || (await this.#wait(running.finished()))) return;
     const names = running.giveUp(begun);
@@ -78,15 +81,31 @@ export class ClusterWork {
       if (!(await this.#wait(pubSub.delivered()))) this.#warn('its listeners have got their last messages');
     }
     await this.finishCalls();
+    // The workers close before the wait for other members' workers, which may be waiting for ours to close.
+    await this.#wait(workers.state?.settled('local'), this.#jobsMs);
     if (!(await this.#wait(workers.close(), this.#jobsMs))) {
       this.#warn('its jobs have finished');
       workers.abort('the shutdown of its worker has reached its deadline');
     }
+    await this.#wait(workers.state?.settled('all'), this.#jobsMs);
+    if (!(await this.#wait(shards.callsEnded()))) this.#warn('its calls of shards and actors have ended');
     await shards.drain();
   }
 
+  /** Names the member's own jobs that its stop is about to reject. */
+  warnOfJobs(): void {
+    const unsettled = this.#node.workers.state?.unsettled ?? [];
+    const jobs = unsettled.slice(0, NAMES_MAX).map(([name, count]) => `${count} of ${JSON.stringify(name)}`);
+    if (jobs.length > 0)
+      this.#node.warn(
+        'HEARSAY_SHUTDOWN',
+        { jobs },
+        `this node stops before its own jobs have finished: ${jobs.join(', ')}`,
+      );
+  }
+
   async #wait(work: Promise<unknown> | undefined, limitMs = this.#callsMs): Promise<boolean> {
-    const { clock } = this.#node;
+    const { lastingClock: clock } = this.#node;
     const leftMs = Math.ceil(Math.max(this.#leastMs, this.#beganMs + limitMs - clock.now()));
     return !work || within(clock, leftMs > TIMER_MS_MAX ? 0 : leftMs, work);
   }

@@ -1,10 +1,14 @@
+import { rethrow } from '../../../core/util/error-helpers.ts';
+import { Loops } from './loops.ts';
+
 /** The name of the function that awaits each call. Unlike an identifier, it survives a bundler. */
 const WATCHER = 'hearsay: running call';
 const STACK_FRAMES = 100;
 
 interface Call {
   readonly serial: number;
-  readonly kind: 'listener' | 'answer() handler';
+  /** What a warning calls it, such as 'listener'. */
+  readonly kind: string;
   readonly topic: string;
 }
 
@@ -34,8 +38,9 @@ const watchers = {
   },
 };
 
-/** The asynchronous calls of a program's listeners and answer() handlers, for which the end of its node waits. */
+/** The asynchronous work of a program's listeners, handlers and loops, for which the end of its node waits. */
 export class RunningCalls {
+  readonly loops = new Loops();
   readonly #calls = new Set<Call>();
   readonly #waits = new Set<Wait>();
   #serial = 0;
@@ -67,8 +72,14 @@ export class RunningCalls {
     // A promise that a then() callback returns is linked to its chain only in a later microtask.
     await Promise.resolve().then();
     if (!this.isIdle && asyncStack().includes(WATCHER)) this.#awaitingEnd++;
+    this.loops.exemptCallers();
     this.#check();
     await end;
+  }
+
+  /** Counts what each loop has still to do as one call. */
+  addLoops(): void {
+    for (const [source, caughtUp] of this.loops.busy()) void this.watch(caughtUp, `loop over ${source}`, '', rethrow);
   }
 
   /** Resolves when the calls that run now have finished. */

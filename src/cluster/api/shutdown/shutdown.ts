@@ -6,7 +6,7 @@
 // Each step has a deadline, and warns of what it cuts off.
 
 import { inspect } from 'node:util';
-import { TIMER_MS_MAX, type Timers } from '../../../core/util/clock.ts';
+import { type Clock, TIMER_MS_MAX, type Timers } from '../../../core/util/clock.ts';
 import { delay, within } from '../../../core/util/deadline.ts';
 import { HearsayError } from '../../../core/util/errors.ts';
 import { callLayer, type LayerCaller } from '../../../features/layers/call.ts';
@@ -24,7 +24,7 @@ import type { ShutdownPlan } from './shutdown-options.ts';
 /** The parts of a node that take part in its end. */
 export interface EndingNode extends LayerCaller, WorkingNode {
   readonly cluster: object;
-  readonly lastingClock: Timers;
+  readonly clock: Clock;
   readonly calls: MemberCalls;
   readonly sendRouter: SendRouter;
   instances(): readonly Registration[];
@@ -177,7 +177,10 @@ export async function leave(node: EndingNode, timeoutMs: number, lingerMs: numbe
     await node.calls.goodbye(timeoutMs);
     await dismissLeaves(node);
   } finally {
+    work.warnOfJobs();
     await node.stop();
+    // The stop has delivered the last events.
+    await work.finishCalls();
   }
 }
 

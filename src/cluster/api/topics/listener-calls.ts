@@ -1,3 +1,4 @@
+import type { EventEmitter } from 'node:events';
 import { rethrow } from '../../../core/util/error-helpers.ts';
 import { SENT } from '../../../features/topics/publisher.ts';
 import { RunningCalls } from '../shutdown/running-calls.ts';
@@ -12,11 +13,11 @@ interface Listening {
 export type OnFailure = (what: string, error: unknown) => void;
 
 /**
- * Calls the listeners of subscriptions, and lets a node that leaves wait for the asynchronous ones. A promise that the
+ * Calls the listeners of subscriptions and events, and lets a node that leaves wait for the asynchronous ones. A promise that the
  * program may also hold gets no handler until then, because that would hide its rejection or report it twice.
  */
 export class ListenerCalls {
-  readonly running: RunningCalls;
+  readonly running = new RunningCalls();
   /** True once a listener has returned a promise. */
   hasBeenAsync = false;
   /** Weak, because a promise holds its result. Whoever can still settle it keeps it alive. */
@@ -24,10 +25,6 @@ export class ListenerCalls {
   #count = 0;
   #isExempt = false;
   #onFailure: OnFailure | undefined;
-
-  constructor(running = new RunningCalls()) {
-    this.running = running;
-  }
 
   /** Calls `run` for each item, although some throw. The first error is thrown afterwards, the others on their own. */
   each<T extends Listening, A>(items: readonly T[], run: (item: T, argument: A) => unknown, argument: A): void {
@@ -46,6 +43,17 @@ export class ListenerCalls {
     if (!errors) return;
     for (const error of errors.slice(1)) queueMicrotask(() => rethrow(error));
     throw errors[0];
+  }
+
+  /** Like emitter.emit(), which would discard the listeners' promises. */
+  emit(emitter: Pick<EventEmitter, 'rawListeners'>, event: string, ...args: unknown[]): void {
+    for (const listener of emitter.rawListeners(event)) {
+      this.#isExempt = false;
+      const result: unknown = Reflect.apply(listener, emitter, args);
+      if (!(result instanceof Promise) || result === SENT) continue;
+      if (isAsyncFunction(listener)) this.watch(result, event);
+      else this.#keep(result, event);
+    }
   }
 
   /** Takes the promise of an `async` listener, which nobody else holds, for as long as it is pending. */
@@ -84,4 +92,8 @@ export class ListenerCalls {
     if (!this.#onFailure) throw error;
     this.#onFailure(`the listener of ${JSON.stringify(topic)}`, error);
   };
+}
+
+export function isAsyncFunction(listener: object): boolean {
+  return Reflect.get(listener, Symbol.toStringTag) === 'AsyncFunction';
 }

@@ -17,6 +17,7 @@ import {
   type OnWait,
   tooManyConfirmations,
 } from '../../../features/topics/confirmations.ts';
+import type { Unrouted } from '../../../features/topics/last-messages.ts';
 import { GapNotices } from '../../../features/topics/notices.ts';
 import { Outages } from '../../../features/topics/outages.ts';
 import type { GapScope, TopicsPort } from '../../../features/topics/port.ts';
@@ -28,8 +29,8 @@ import { type Bridge, layerCallerOf } from '../../bridge/bridge.ts';
 import type { Warn } from '../../events/logger.ts';
 import { dataArgument, topicArgument } from '../../input/arguments.ts';
 import type { MemberCalls } from '../calls/member-calls.ts';
-import type { RunningCalls } from '../shutdown/running-calls.ts';
 import { LeafFeeds } from './leaf-feeds.ts';
+import type { ListenerCalls } from './listener-calls.ts';
 import { untilAborted } from './subscription-signals.ts';
 import { TopicCounters } from './topic-counters.ts';
 import { type PublishOptions, publishOptions, type Subscription, Subscriptions } from './topics.ts';
@@ -65,7 +66,7 @@ export interface PubSubParts {
   readonly hasExtensions: boolean;
   readonly queueBytes: number | undefined;
   readonly warn: Warn;
-  readonly running: RunningCalls;
+  readonly listeners: ListenerCalls;
   queue(events: readonly (Missed | Published)[], taken: () => void, later?: (run: () => void) => void): void;
   readonly holdEvents: TopicsPort['holdEvents'];
   /** Resolves when the listeners have got all messages that wait now. */
@@ -114,7 +115,7 @@ export class PubSub implements TopicsPort {
       },
       this.counters,
       undefined,
-      parts.running,
+      parts.listeners,
     );
     this.subscriber = new Subscriber(this, this.subscriptions.index);
   }
@@ -324,6 +325,11 @@ export class PubSub implements TopicsPort {
   close(limitMs: number): Promise<readonly string[]> {
     this.closed ??= this.#publisher?.leave(limitMs) ?? Promise.resolve([]);
     return this.closed;
+  }
+
+  /** For a member that stops or exits: see Publisher.unrouted(). */
+  unrouted(): Unrouted[] {
+    return this.#publisher?.unrouted() ?? [];
   }
 
   get isStopped(): boolean {

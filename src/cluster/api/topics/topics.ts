@@ -14,8 +14,7 @@ import {
   topicArgument,
 } from '../../input/arguments.ts';
 import { invalidValue } from '../../input/describe.ts';
-import type { RunningCalls } from '../shutdown/running-calls.ts';
-import { ListenerCalls } from './listener-calls.ts';
+import { isAsyncFunction, ListenerCalls } from './listener-calls.ts';
 import { SubscriptionSignals } from './subscription-signals.ts';
 import type { TopicCounters, TopicStats } from './topic-counters.ts';
 
@@ -133,8 +132,8 @@ export class Subscriptions {
   #hasWarnedOfWildcard = false;
   readonly #notJsonWarnings = new Throttle(NOT_JSON_PAUSE_MS);
 
-  constructor(port: SubscriptionsPort, counters: TopicCounters, topicsMax = TOPICS_MAX, running?: RunningCalls) {
-    this.calls = new ListenerCalls(running);
+  constructor(port: SubscriptionsPort, counters: TopicCounters, topicsMax = TOPICS_MAX, calls = new ListenerCalls()) {
+    this.calls = calls;
     this.#topicsMax = topicsMax;
     this.#port = port;
     this.#counters = counters;
@@ -160,8 +159,7 @@ export class Subscriptions {
     const signal = signalArgument('signal', given.signal);
     if (signal?.aborted) return () => {};
     const receive = form === 'json' ? this.#parsingFor(listener as JsonListener) : (listener as TopicListener);
-    const isAsync = Reflect.get(listener, Symbol.toStringTag) === 'AsyncFunction';
-    const call: TopicListener = isAsync
+    const call: TopicListener = isAsyncFunction(listener)
       ? (message) => this.calls.watch(Promise.resolve(receive(message)), topic)
       : receive;
     const end = this.addValid(topic, isPrefix, call, onGap);

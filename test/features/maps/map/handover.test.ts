@@ -140,6 +140,35 @@ describe('leave()', () => {
     expect(warnings).toEqual(['HEARSAY_MAP_LOST']);
   });
 
+  it('waits for a holder whose program computes for 6 s', async () => {
+    const { sim, start, warnings } = await onlyCopy(100);
+    const map = (await start('new')).map('m');
+    await map.synced();
+    sim.block('new', 6000);
+    sim.cluster('old').map('m').set('last', '');
+    await sim.cluster('old').leave();
+    expect([map.size, warnings]).toEqual([101, []]);
+  });
+
+  it('waits for a holder behind a slow link', LONG, async () => {
+    const { sim, start, warnings } = await onlyCopy(2000);
+    const next = await start('new');
+    sim.network.options = { ...sim.network.options, bandwidth: 50 };
+    const map = next.map('m');
+    await sim.runAsync(300);
+    await sim.cluster('old').leave();
+    expect([map.size, warnings]).toEqual([2000, []]);
+  });
+
+  it('does not warn when all members leave together', async () => {
+    const { sim, start, warnings } = await onlyCopy(100);
+    const others = [await start('b'), await start('c')];
+    await Promise.all(others.map((cluster) => cluster.map('m').synced()));
+    await sim.runAsync(1000);
+    await Promise.all([sim.cluster('old'), ...others].map((cluster) => cluster.leave()));
+    expect(warnings).toEqual([]);
+  });
+
   it('neither waits nor warns when the process is alone', async () => {
     const { sim, warnings } = await onlyCopy(100);
     const beganMs = sim.nowMs;

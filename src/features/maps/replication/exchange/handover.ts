@@ -7,14 +7,15 @@ import { CHECK_MS, Comparisons, type ComparisonsPort, MEMBERS, STALLED_MS } from
  * killed.
  */
 export const HANDOVER_MS_MAX = 30_000;
+/** The time without progress after which a handover gives up the members that it may not reach at all, ms. */
+const IDLE_MS = 2500;
 const SLOW_BYTES_PER_MS = 1000;
 
 export interface HandoverRequest {
-  /** The handover gives up when no record has been sent for this long, ms. */
-  readonly idleMs: number;
   /** True while a member might be about to announce the map. */
   mayGetSuccessor(): boolean;
-  done(outcome: HandoverOutcome): void;
+  /** `leaving` has the members that are handing the map over too. */
+  done(outcome: HandoverOutcome, leaving?: ReadonlySet<string>): void;
 }
 
 /**
@@ -55,7 +56,7 @@ export class Handover {
     if (newBytes > 0) {
       // What we have sent may still wait in the buffers of a slow link, so its delivery counts as progress too.
       const deliveredMs = Math.max(nowMs, this.#progressMs) + Math.floor(newBytes / SLOW_BYTES_PER_MS);
-      this.#progressMs = Math.min(deliveredMs, nowMs + this.#request.idleMs);
+      this.#progressMs = Math.min(deliveredMs, nowMs + IDLE_MS);
     }
     this.#sent = sent;
     const { complete, leaving } = this.#comparisons;
@@ -68,12 +69,11 @@ export class Handover {
     const isOver = wanted <= 0 || (missing.length === 0 && (isTaken || !this.#request.mayGetSuccessor()));
     // A successor may have started in a zone that still counts as lost, because its earlier members have crashed.
     const asked = missing.length > 0 || isOver ? missing : staying(this.#peers.newestCutOff(MEMBERS));
-    // Allow the full `idleMs` without progress only while no peer has a complete replica and some peer could still get
-    // one. Otherwise give up after STALLED_MS at the latest.
-    const idleMs = Math.min(this.#request.idleMs, !isTaken && asked.length > 0 ? HANDOVER_MS_MAX : STALLED_MS);
+    // Until a peer has a complete replica, wait for as long as a holder lives. It may be computing, or behind a slow link.
+    const idleMs = isTaken || asked.length === 0 ? STALLED_MS : missing.length > 0 ? HANDOVER_MS_MAX : IDLE_MS;
     const endMs = Math.min(this.#progressMs + idleMs, this.#beganMs + HANDOVER_MS_MAX);
     if (isOver || nowMs >= endMs) {
-      this.#request.done(isTaken ? 'taken' : missing.length > 0 ? 'failed' : 'last');
+      this.#request.done(isTaken ? 'taken' : missing.length > 0 ? 'failed' : 'last', leaving);
       return true;
     }
     this.#comparisons.ask(nowMs, asked, wanted);
