@@ -285,7 +285,7 @@ export class ClusterParts {
   watchExit(): void {
     this.shards.beforeSignal = (handover) => processEnd().beforeSignal(handover);
     this.#forgetExit = processEnd().atExit((isCrash) => {
-      const deposits = this.shards.exit(isCrash);
+      const deposits = this.shards.exit(isCrash, !this.bridge?.isInline);
       const unrouted = this.pubSub?.unrouted() ?? [];
       this.#sendLast();
       return this.bridge?.exiting?.(unrouted, deposits);

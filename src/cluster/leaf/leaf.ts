@@ -362,6 +362,10 @@ export class Leaf extends EventEmitter<LeafEventMap> implements AsyncDisposable 
    * Running listeners get five seconds. So do published messages, whose promises reject after that.
    */
   async leave(): Promise<void> {
+    await this.#subscriber.subscriptions.calls.running.awaitEnd(this.#leave());
+  }
+
+  async #leave(): Promise<void> {
     const { calls } = this.#subscriber.subscriptions;
     calls.beginEnd(this.#warnOfFailure);
     this.#subscriber.stop();

@@ -10,7 +10,7 @@ const EXPLANATIONS: Readonly<Record<ShardLoss['reason'], string>> = {
   lastHost: 'no other host is left',
   timeout: 'the drain timed out',
   fault: '`lose` failed or returned too much',
-  exit: 'the process exits, and `lose` is asynchronous or the state came from a crash less than a minute ago',
+  exit: 'the process exits, and `lose` is asynchronous, the engine is inline, or the state has just come from another crash',
 };
 
 /** Reports discarded state: in a counter, in a warning, and in the host's record, which outlives the host. */

@@ -85,7 +85,7 @@ export interface ShardLoss {
   /**
    * Why the state was discarded. 'conflict': another copy of the shard has won. 'lastHost' and 'timeout': this host was
    * handing over its shards, and no other host took this one. 'fault': `lose` failed, or returned too large a state.
-   * 'exit': the process exits and cannot await `lose`, or it crashes within a minute of the state's last crash.
+   * 'exit': the process exits and cannot await `lose` or an inline engine, or it crashes within a minute of the state's last crash.
    */
   readonly reason: 'conflict' | 'lastHost' | 'timeout' | 'fault' | 'exit';
   /** What `lose` returned; undefined when it failed or could not be awaited. */

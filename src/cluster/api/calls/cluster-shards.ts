@@ -186,8 +186,8 @@ export class ClusterShards {
   }
 
   /** The process exits. Returns the state that the engine has to pass to other hosts. */
-  exit(isCrash: boolean): Deposit[] {
-    return this.#cluster.isStopped ? [] : this.#openGroups.flatMap(({ host }) => host?.exit(isCrash) ?? []);
+  exit(isCrash: boolean, canSend: boolean): Deposit[] {
+    return this.#cluster.isStopped ? [] : this.#openGroups.flatMap(({ host }) => host?.exit(isCrash, canSend) ?? []);
   }
 
   stop(): void {

@@ -1,4 +1,4 @@
-import { TIMER_MS_MAX, type Timers } from '../../../core/util/clock.ts';
+import { type Clock, TIMER_MS_MAX, type Timers } from '../../../core/util/clock.ts';
 import { within } from '../../../core/util/deadline.ts';
 import type { WarningCode } from '../../../core/util/errors.ts';
 import type { ClusterShards } from '../calls/cluster-shards.ts';
@@ -15,8 +15,10 @@ export const LEAST_MS = 2500;
 const NAMES_MAX = 5;
 
 export interface WorkingNode {
+  readonly clock: Clock;
   /** Its timers outlive the node. */
   readonly lastingClock: Timers;
+  isStopped(): boolean;
   readonly shards: ClusterShards;
   readonly pubSub: PubSub;
   readonly leavers: Leavers;
@@ -37,7 +39,7 @@ export class ClusterWork {
   /** All waits share `limitMs`. Without it, each wait for calls has as long as a request, and jobs have no limit. */
   constructor(node: WorkingNode, limitMs: number | undefined) {
     this.#node = node;
-    this.#beganMs = node.lastingClock.now();
+    this.#beganMs = node.clock.now();
     this.#callsMs = limitMs === Number.POSITIVE_INFINITY ? UNLIMITED_MS : (limitMs ?? ENTRY_MS);
     this.#jobsMs = limitMs ?? Number.POSITIVE_INFINITY;
     this.#leastMs = limitMs === undefined ? ENTRY_MS : Math.min(limitMs, LEAST_MS);
@@ -49,7 +51,7 @@ export class ClusterWork {
     await this.#wait(pubSub.delivered());
     await this.finishCalls();
     await this.#wait(workers.retire(), this.#jobsMs);
-    await this.#wait(workers.state?.settled('local'), this.#jobsMs);
+    await this.#waitForOwnJobs('local');
     await this.end();
   }
 
@@ -82,12 +84,12 @@ export class ClusterWork {
     }
     await this.finishCalls();
     // The workers close before the wait for other members' workers, which may be waiting for ours to close.
-    await this.#wait(workers.state?.settled('local'), this.#jobsMs);
+    await this.#waitForOwnJobs('local');
     if (!(await this.#wait(workers.close(), this.#jobsMs))) {
       this.#warn('its jobs have finished');
       workers.abort('the shutdown of its worker has reached its deadline');
     }
-    await this.#wait(workers.state?.settled('all'), this.#jobsMs);
+    await this.#waitForOwnJobs('all');
     if (!(await this.#wait(shards.callsEnded()))) this.#warn('its calls of shards and actors have ended');
     await shards.drain();
   }
@@ -104,10 +106,15 @@ export class ClusterWork {
       );
   }
 
-  async #wait(work: Promise<unknown> | undefined, limitMs = this.#callsMs): Promise<boolean> {
-    const { lastingClock: clock } = this.#node;
-    const leftMs = Math.ceil(Math.max(this.#leastMs, this.#beganMs + limitMs - clock.now()));
-    return !work || within(clock, leftMs > TIMER_MS_MAX ? 0 : leftMs, work);
+  /** A queue of jobs can be far longer than any deadline, so it gets no time beyond the shared one. */
+  #waitForOwnJobs(which: 'all' | 'local'): Promise<boolean> {
+    return this.#wait(this.#node.workers.state?.settled(which), this.#jobsMs, 1);
+  }
+
+  async #wait(work: Promise<unknown> | undefined, limitMs = this.#callsMs, leastMs = this.#leastMs): Promise<boolean> {
+    const { clock, lastingClock, isStopped } = this.#node;
+    const leftMs = Math.ceil(Math.max(leastMs, this.#beganMs + limitMs - clock.now()));
+    return !work || within(isStopped() ? lastingClock : clock, leftMs > TIMER_MS_MAX ? 0 : leftMs, work);
   }
 
   #warn(what: string): void {

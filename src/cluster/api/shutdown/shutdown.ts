@@ -6,7 +6,7 @@
 // Each step has a deadline, and warns of what it cuts off.
 
 import { inspect } from 'node:util';
-import { type Clock, TIMER_MS_MAX, type Timers } from '../../../core/util/clock.ts';
+import { TIMER_MS_MAX, type Timers } from '../../../core/util/clock.ts';
 import { delay, within } from '../../../core/util/deadline.ts';
 import { HearsayError } from '../../../core/util/errors.ts';
 import { callLayer, type LayerCaller } from '../../../features/layers/call.ts';
@@ -24,12 +24,10 @@ import type { ShutdownPlan } from './shutdown-options.ts';
 /** The parts of a node that take part in its end. */
 export interface EndingNode extends LayerCaller, WorkingNode {
   readonly cluster: object;
-  readonly clock: Clock;
   readonly calls: MemberCalls;
   readonly sendRouter: SendRouter;
   instances(): readonly Registration[];
   maps(): ClusterMaps | undefined;
-  isStopped(): boolean;
   announceLeave(timeoutMs: number): Promise<unknown>;
   /** Runs leave() below, unless it runs already. */
   leave(work: ClusterWork | undefined): Promise<void>;
