@@ -157,31 +157,3 @@ describe('a shutdown', () => {
     expect(new Set((await outcomes).map(({ reason }) => reason?.code))).toEqual(new Set([undefined, 'ERR_NO_WORKER']));
   });
 });
-
-// Guarantee map-19
-describe("a map's loop that takes 20 ms for each change of ten busy gauges", LONG, () => {
-  async function run(options) {
-    const { sim, own, other, warnings, sleep } = world();
-    const seen = [];
-    void each(own.map('m').subscribe(options), ({ key }) => sleep(20).then(() => seen.push(key)));
-    let changes = 0;
-    own.map('m').on('change', () => changes++);
-    const map = other.map('m');
-    await map.synced();
-    for (let i = 0; i < 1000; i++) {
-      map.set(i === 700 ? 'kill' : `gauge${i % 10}`, `${i}`);
-      await sim.runAsync(5);
-    }
-    const isInTime = seen.includes('kill');
-    await sim.runAsync(20_000);
-    return [isInTime, seen.length === changes, warnings];
-  }
-
-  it('sees another key in time, and warns once', async () => {
-    expect(await run({})).toEqual([true, false, [expect.stringContaining('is over a second behind')]]);
-  });
-
-  it('gets every change with a large `capacity`', async () => {
-    expect(await run({ capacity: 1e6 })).toEqual([false, true, []]);
-  });
-});

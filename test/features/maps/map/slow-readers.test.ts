@@ -73,11 +73,11 @@ describe('a listener that is too slow', () => {
     expect(warnings).toEqual(['HEARSAY_SLOW_LISTENER']);
   });
 
-  it('gets every value as a subscribe() loop that awaits its work', LONG, async () => {
+  it('gets every value as a subscribe() loop with a large `capacity`', LONG, async () => {
     const { sim, writer, reader, warnings, repeat } = await pair();
     const values = [];
     void (async () => {
-      for await (const { value } of reader.subscribe()) {
+      for await (const { value } of reader.subscribe({ capacity: 1e6 })) {
         values.push(text(value));
         await new Promise((resolve) => sim.node('reader').link.clock.after(25, resolve));
       }
@@ -85,6 +85,20 @@ describe('a listener that is too slow', () => {
     await repeat(300, 10, (i) => writer.set('k', `${i}`));
     await sim.runAsync(6000);
     expect([values, warnings]).toEqual([range(300).map(String), []]);
+  });
+
+  // Guarantee map-19
+  it('sees another key in time as a loop behind ten busy gauges, and is warned once', LONG, async () => {
+    const { sim, writer, reader, warnings, repeat } = await pair();
+    const keys = [];
+    void (async () => {
+      for await (const { key } of reader.subscribe()) {
+        keys.push(key);
+        await new Promise((resolve) => sim.node('reader').link.clock.after(20, resolve));
+      }
+    })();
+    await repeat(1000, 5, (i) => writer.set(i === 700 ? 'kill' : `gauge${i % 10}`, `${i}`));
+    expect([keys.includes('kill'), warnings]).toEqual([true, ['HEARSAY_SLOW_LISTENER']]);
   });
 
   it('is not hidden by being spread over many maps', LONG, async () => {
