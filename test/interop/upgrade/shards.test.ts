@@ -74,5 +74,6 @@ test('a host of the last release takes the state of a new host that crashes', { 
   expect(textOf(await counter.ask())).toBe('1');
   await old.send('new', '');
   expect(await crashing.ended()).toBe(1);
-  expect(textOf(await counter.ask('', { timeoutMs: 60_000 }))).toBe('2');
+  await counter.settled();
+  expect(textOf(await counter.ask())).toBe('2');
 });
