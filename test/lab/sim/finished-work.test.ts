@@ -49,8 +49,7 @@ const KINDS = {
   'its own jobs on its own worker': (w, save) =>
     jobs(w.own, 'q').work(save, { concurrency: 1 }) && (() => times(10, () => jobs(w.own, 'q').submit(0))),
   'its calls of a shard': (w, save) => {
-    let last = Promise.resolve();
-    w.other.singleton('s', { gain() {}, answer: () => (last = last.then(save)) });
+    w.other.singleton('s', { gain() {}, answer: save });
     return () => times(10, () => w.own.singleton('s').ask());
   },
 };
@@ -60,7 +59,9 @@ describe.each(['shutdown', 'leave'])('%s() finishes', (end) => {
   it.each(Object.keys(KINDS))('%s', end === 'leave' ? LONG : {}, async (kind) => {
     const w = world();
     let saved = 0;
-    const begin = KINDS[kind](w, () => w.sleep(200).then(() => void saved++));
+    // A pool with one connection.
+    let last = Promise.resolve();
+    const begin = KINDS[kind](w, () => (last = last.then(() => w.sleep(200)).then(() => void saved++)));
     w.other.map('m');
     await w.sim.runAsync(2000);
     const failures = [];
