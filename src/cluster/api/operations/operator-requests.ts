@@ -60,11 +60,10 @@ export async function answerOperator(
   if (what === 'suspicion') return (await admin.suspicions()).find((one) => one.name === name) ?? null;
   if (what === 'failedInstances') return admin.failedInstances?.(Array.isArray(pruned) ? pruned : []);
   if (what === 'drainShards') return shards.startDrain();
-  if (what === 'silentHosts' && typeof olderThanMs === 'number')
-    return [...new Set(shards.silentHosts().flatMap(([host, ms]) => (ms >= olderThanMs ? host : [])))].slice(
-      0,
-      NAMES_MAX,
-    );
+  if (what === 'silentHosts' && typeof olderThanMs === 'number') {
+    const silent = shards.silentHosts().flatMap(([host, ms]) => (ms >= olderThanMs ? host : []));
+    return [...new Set(silent)].slice(0, NAMES_MAX);
+  }
   if (what === 'pruneHosts' && Array.isArray(names)) return shards.prune(names);
   if (what !== 'drain') return undefined;
   const chosen = port.instances().filter((one) => service === undefined || one.name === service);
