@@ -97,8 +97,10 @@ describe('a host that exits', { timeout: 200_000 }, () => {
     const restarts = new Promise((resolve) => {
       const supervise = async (host, name) => {
         if ((await host.ended()) !== 1) return;
+        // A further crash may come after the end of the test, when nobody would stop a new process.
+        if (crashed.push(host.output.includes('lost: exit')) > 2) return;
         const next = launch(name);
-        if (crashed.push(host.output.includes('lost: exit')) === 2) resolve(next.until('ready', 100_000));
+        if (crashed.length === 2) resolve(next.until('ready', 100_000));
         await supervise(next, name);
       };
       for (const [i, host] of hosts.entries()) void supervise(host, `h${i}`);
